@@ -5,13 +5,13 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::io::{Ctx, LogRead, SequenceCounters};
+use kafkarium_engine::io::{BrokerSeqCounters, Ctx, LogReader};
 use kafkarium_engine::log::{CleaningProgress, PartitionLog};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{self, WallTime};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::{BatchBuilder, Compression};
-use kafkarium_storage::{BrokerStore, StoreOptions, ignore_events};
+use kafkarium_storage::{BrokerStore, StoreOptions, noop_listener};
 use std::time::{Duration, Instant};
 
 const KEYS: usize = 10_000;
@@ -21,7 +21,7 @@ const VALUE_BYTES: usize = 1_000;
 struct Bench {
     store: BrokerStore,
     rng: Prng,
-    sequences: SequenceCounters,
+    sequences: BrokerSeqCounters,
 }
 
 impl Bench {
@@ -51,8 +51,8 @@ fn main() {
 
 fn measure(codec: Compression, megabytes: usize) {
     let directory = tempfile::tempdir().expect("a directory");
-    let store = BrokerStore::open(directory.path(), StoreOptions::default(), ignore_events()).expect("opens");
-    let mut bench = Bench { store, rng: Prng::new(1), sequences: SequenceCounters::default() };
+    let store = BrokerStore::open(directory.path(), StoreOptions::default(), noop_listener()).expect("opens");
+    let mut bench = Bench { store, rng: Prng::new(1), sequences: BrokerSeqCounters::default() };
     let config = TopicConfig { segment_bytes: 16 * 1024 * 1024, cleanup_compact: true, ..TopicConfig::default() };
     let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(9)), 0);
     let mut log = bench.step(|cx| PartitionLog::create(cx, LogId(1), partition, "bench"));
@@ -75,7 +75,7 @@ fn measure(codec: Compression, megabytes: usize) {
     let start = Instant::now();
     let done = loop {
         let started = Instant::now();
-        let progress = bench.step(|cx| log.clean(cx, &mut cleaning, &config)).expect("readable");
+        let progress = bench.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
         slices.push(started.elapsed());
         match progress {
             CleaningProgress::InProgress => {}

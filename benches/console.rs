@@ -94,7 +94,7 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
     let mut messages = RecordsScreen::new("orders");
     messages.add_batch(TailBatch { records: (0..MAX_RECORDS as i64).map(record).collect(), ..TailBatch::default() });
     messages.select(MAX_RECORDS / 2);
-    model.messages = Some(messages);
+    model.records = Some(messages);
     let view = cluster.view(&model.view_request());
     update(&mut model, Msg::View(view));
     let mut buffer = Buffer::empty(model.area);
@@ -105,7 +105,7 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
 fn wire_fixture() -> (InteractiveSim, Model) {
     let mut stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
     for line in ["demo", "run 5s"] {
-        assert!(stage.execute(parse_line(line).expect("a command")).is_done(), "{line}");
+        assert!(stage.execute(parse_line(line).expect("a command")).is_success(), "{line}");
     }
     let commands = commands::palette_commands(stage.commands()).into();
     let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, 160, 45));

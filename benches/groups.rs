@@ -13,7 +13,9 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
-use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
+use kafkarium_protocol::consumer_protocol::{
+    ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
+};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
@@ -258,7 +260,7 @@ fn run_classic_member(mut bench_member: BenchMember) {
 }
 
 fn join(bench_member: &mut BenchMember, id: &str) -> m::JoinGroupResponse {
-    let subscription = Subscription { topics: vec![TOPIC.to_owned()], owned: Vec::new(), generation: -1 };
+    let subscription = ConsumerSubscription { topics: vec![TOPIC.to_owned()], owned: Vec::new(), generation: -1 };
     let protocol =
         JoinGroupRequestProtocol::default().with_name(text("range")).with_metadata(encode_subscription(&subscription));
     let join = m::JoinGroupRequest::default()

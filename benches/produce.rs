@@ -12,7 +12,7 @@ use kafka_protocol::messages::produce_response::{PartitionProduceResponse, Topic
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::io::{Ctx, LogRead, SequenceCounters};
+use kafkarium_engine::io::{BrokerSeqCounters, Ctx, LogReader};
 use kafkarium_engine::log::PartitionLog;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
@@ -65,7 +65,7 @@ fn batch(compression: Compression, records: usize, value_bytes: usize) -> Batch 
     for number in 0..records {
         let mut value = String::new();
         while value.len() < value_bytes {
-            let (customer, cents) = (random.below(100_000), random.below(1_000_000));
+            let (customer, cents) = (random.next_below(100_000), random.next_below(1_000_000));
             value.push_str(&format!(r#"{{"customer":{customer},"total":{cents},"currency":"EUR","state":"paid"}},"#));
         }
         builder.push(NOW_MS, Some(number.to_string().as_bytes()), Some(&value.as_bytes()[..value_bytes]), &[]);
@@ -94,7 +94,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
-    let (mut random, mut sequences, config) = (Prng::new(1), SequenceCounters::default(), TopicConfig::default());
+    let (mut random, mut sequences, config) = (Prng::new(1), BrokerSeqCounters::default(), TopicConfig::default());
     let mut out = Vec::new();
     let (mut persisted, mut bytes) = (0, 0);
     let start = cpu_seconds();

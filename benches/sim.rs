@@ -3,7 +3,7 @@
 
 use divan::Bencher;
 use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_cluster::sim::run::timeline::Timeline;
+use kafkarium_cluster::sim::run::timeline::SimTimeline;
 use kafkarium_command::parse_line;
 use kafkarium_engine::time::Instant;
 
@@ -15,10 +15,10 @@ fn main() {
 }
 
 /// A run of 60 virtual seconds at its end, the load still on.
-fn full_run() -> Timeline {
-    let mut timeline = Timeline::new(SimRun::interactive(SEED, 3));
+fn full_run() -> SimTimeline {
+    let mut timeline = SimTimeline::new(SimRun::interactive(SEED, 3));
     let lines = ["topic create orders --partitions 6 --replicas 3", "produce orders --rate 100/s"];
-    lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_done()));
+    lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_success()));
     timeline.run_to(Instant::from_millis(LENGTH_MS));
     assert!(timeline.violation().is_none(), "a run without faults breaks no rule");
     timeline

@@ -6,7 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use bytes::Bytes;
-use kafkarium_engine::io::{LogRead, LogStore, StorageOp};
+use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_storage::{BrokerStore, Durability, MemoryStore, StoreEvent, StoreOptions};

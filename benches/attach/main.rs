@@ -163,8 +163,8 @@ fn has_topics(view: &ClusterView) -> bool {
 
 fn measure(size: ClusterSize) {
     let mut cluster_process = ClusterProcess::start(size);
-    let access = ConnectionConfig::plaintext(&cluster_process.servers, "bench").expect("addresses");
-    let options = AttachOptions { access, name: "synthetic".to_owned(), budget: BUDGET, may_change: false };
+    let config = ConnectionConfig::plaintext(&cluster_process.servers, "bench").expect("addresses");
+    let options = AttachOptions { config, name: "synthetic".to_owned(), requests_per_s: BUDGET, may_change: false };
     let started = Instant::now();
     let watched = AttachedCluster::open(options).expect("threads");
     let backend = AttachedBackend::open(&watched);

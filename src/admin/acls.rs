@@ -7,7 +7,7 @@
 //!
 //! Not here: the rules of access.
 
-use super::{AdminError, Transport, format_table, send_request, text, with_retries};
+use super::{AdminError, Transport, format_table, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -21,7 +21,7 @@ use kafkarium_command::access::{AclChange, AclFilter, AclJson, AclOperations, Ac
 use kafkarium_command::values::pluralize;
 use kafkarium_command::{AclCommand, Reply};
 use kafkarium_engine::access::acl::{
-    AccessConfig, AccessDecision, Acl, AclSubject, Acls, Operation, PatternType, Permission, ResourceType, WILDCARD,
+    AccessConfig, Acl, AclClient, AclDecision, AclIndex, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -67,7 +67,7 @@ fn check_acl_error(code: i16, message: Option<&StrBytes>) -> Result<(), AdminErr
 #[derive(Default)]
 struct AclListing {
     acls: Vec<Acl>,
-    unknown: usize,
+    unknown_count: usize,
 }
 
 impl AclListing {
@@ -88,7 +88,7 @@ impl AclListing {
                 };
                 match known() {
                     Some(acl) => found.acls.push(acl),
-                    None => found.unknown += 1,
+                    None => found.unknown_count += 1,
                 }
             }
         }
@@ -98,19 +98,19 @@ impl AclListing {
 
     /// A line about the ACLs that cannot be shown.
     fn unknown_acls_note(&self) -> Option<String> {
-        let which = pluralize(self.unknown, "ACL");
-        (self.unknown > 0)
+        let which = pluralize(self.unknown_count, "ACL");
+        (self.unknown_count > 0)
             .then(|| format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them"))
     }
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
-pub fn describe_request(on: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
+pub fn describe_request(filter: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
     DescribeAclsRequest::default()
-        .with_resource_type_filter(on.kind.map_or(ANY, ResourceType::code))
-        .with_resource_name_filter(on.name.as_deref().map(text))
-        .with_pattern_type_filter(if on.name.is_some() { MATCH } else { ANY })
-        .with_principal_filter(principal.map(text))
+        .with_resource_type_filter(filter.kind.map_or(ANY, ResourceType::code))
+        .with_resource_name_filter(filter.name.as_deref().map(str_bytes))
+        .with_pattern_type_filter(if filter.name.is_some() { MATCH } else { ANY })
+        .with_principal_filter(principal.map(str_bytes))
         .with_host_filter(None)
         .with_operation(ANY)
         .with_permission_type(ANY)
@@ -118,28 +118,28 @@ pub fn describe_request(on: &AclFilter, principal: Option<&str>) -> DescribeAcls
 
 /// The ACLs that apply to a resource, or all.
 fn describe_acls(
-    on: &AclFilter,
+    filter: &AclFilter,
     principal: Option<&str>,
     transport: &mut dyn Transport,
 ) -> Result<AclListing, AdminError> {
-    let response = send_request!(transport, RequestTarget::Any, DescribeAcls, describe_request(on, principal))?;
+    let response = send_request!(transport, RequestTarget::Any, DescribeAcls, describe_request(filter, principal))?;
     check_acl_error(response.error_code, response.error_message.as_ref())?;
     Ok(AclListing::from_response(&response))
 }
 
 fn list(
-    on: &AclFilter,
+    filter: &AclFilter,
     principal: Option<&str>,
     operation: Option<Operation>,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let mut found = describe_acls(on, principal, transport)?;
+    let mut found = describe_acls(filter, principal, transport)?;
     found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
     let row = |acl: &Acl| {
         let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
-        let on = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
+        let filter = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
         let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
-        grant.into_iter().chain(on).map(str::to_owned).collect()
+        grant.into_iter().chain(filter).map(str::to_owned).collect()
     };
     const HEADS: [&str; 7] = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
     let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
@@ -153,7 +153,7 @@ fn list(
 struct AuthorizerConfig {
     settings: AccessConfig,
     /// What the cluster does not report, a sentence each.
-    unknown: Vec<String>,
+    unreported: Vec<String>,
 }
 
 impl AuthorizerConfig {
@@ -163,27 +163,27 @@ impl AuthorizerConfig {
             Ok(standing) => return standing,
             Err(error) => error,
         };
-        let reason = match error.code.filter(|code| super::rights::is_authorization_error(*code)) {
+        let decision_reason = match error.code.filter(|code| super::permissions::is_authorization_error(*code)) {
             Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
             None => format!("now: {}", error.reason),
         };
         AuthorizerConfig {
-            unknown: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {reason}")],
+            unreported: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {decision_reason}")],
             ..AuthorizerConfig::default()
         }
     }
 
     fn fetch(transport: &mut dyn Transport) -> Result<AuthorizerConfig, AdminError> {
-        let brokers = match transport.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false)) {
+        let brokers = match transport.send(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false)) {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
-            Err(reason) => return Err(AdminError::no_response(reason)),
+            Err(decision_reason) => return Err(AdminError::no_response(decision_reason)),
         };
         let broker = brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
         let resource = DescribeConfigsResource::default()
             .with_resource_type(super::configs::BROKER)
-            .with_resource_name(text(&broker.0.to_string()))
-            .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(text).to_vec()));
+            .with_resource_name(str_bytes(&broker.0.to_string()))
+            .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(str_bytes).to_vec()));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
         let response = send_request!(transport, RequestTarget::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
         let mut standing = AuthorizerConfig::default();
@@ -201,18 +201,20 @@ impl AuthorizerConfig {
         match (name, value) {
             (SUPER_USERS, Some(value)) => match AccessConfig::parse_super_users(value) {
                 Ok(users) => self.settings.super_users = users,
-                Err(reason) => self.unknown.push(format!("{SUPER_USERS} cannot be read: {reason}")),
+                Err(decision_reason) => {
+                    self.unreported.push(format!("{SUPER_USERS} cannot be read: {decision_reason}"))
+                }
             },
             (SUPER_USERS, None) => {
                 let text = "The cluster does not report super.users. These users may do everything";
-                self.unknown.push(text.to_owned());
+                self.unreported.push(text.to_owned());
             }
             (ALLOW_EVERYONE, Some(value)) => {
                 self.settings.allow_everyone_if_no_acl_found = value.eq_ignore_ascii_case("true");
             }
             (ALLOW_EVERYONE, None) => {
                 let text = "The cluster does not report allow.everyone.if.no.acl.found: if it is true, a resource without any ACL is open to everyone";
-                self.unknown.push(text.to_owned());
+                self.unreported.push(text.to_owned());
             }
             _ => {}
         }
@@ -220,13 +222,13 @@ impl AuthorizerConfig {
 }
 
 /// Why it is allowed or denied, without a full stop.
-fn reason(decision: AccessDecision<'_>, on: &AclResource) -> String {
+fn decision_reason(decision: AclDecision<'_>, resource: &AclResource) -> String {
     match decision {
-        AccessDecision::SuperUser => "super.users names this user".to_owned(),
-        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => acl.to_string(),
-        AccessDecision::NoMatchingAllow => format!("there are ACLs for {on}, and none allows it"),
-        AccessDecision::NoAclFound { allows: true } => format!("no ACL is about {on}, and {ALLOW_EVERYONE} is true"),
-        AccessDecision::NoAclFound { allows: false } => format!("no ACL is about {on}"),
+        AclDecision::SuperUser => "super.users names this user".to_owned(),
+        AclDecision::Allowed(acl) | AclDecision::Denied(acl) => acl.to_string(),
+        AclDecision::NoMatchingAllow => format!("there are ACLs for {resource}, and none allows it"),
+        AclDecision::NoAclFound { allows: true } => format!("no ACL is about {resource}, and {ALLOW_EVERYONE} is true"),
+        AclDecision::NoAclFound { allows: false } => format!("no ACL is about {resource}"),
     }
 }
 
@@ -240,7 +242,7 @@ struct AccessQuery<'a> {
     host: Option<&'a str>,
 }
 
-fn may_or_may_not(decision: AccessDecision<'_>) -> &'static str {
+fn may_or_may_not(decision: AclDecision<'_>) -> &'static str {
     if decision.is_allowed() { "may" } else { "may not" }
 }
 
@@ -248,13 +250,13 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let AccessQuery { principal, operation, resource, host } = query;
     let filter = AclFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
-    let AuthorizerConfig { settings, mut unknown } = AuthorizerConfig::fetch_or_default(transport);
-    unknown.extend(found.unknown_acls_note());
+    let AuthorizerConfig { settings, mut unreported } = AuthorizerConfig::fetch_or_default(transport);
+    unreported.extend(found.unknown_acls_note());
     let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
     let hosts: BTreeSet<String> = hosts.collect();
-    let acls: Acls = found.acls.into_iter().collect();
+    let acls: AclIndex = found.acls.into_iter().collect();
     let decide =
-        |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));
+        |host| acls.authorize(&settings, AclClient { principal, host }, operation, (resource.kind, &resource.name));
     let decision = decide(host.unwrap_or(UNKNOWN_HOST));
     // Without an address, each address in the ACLs gets its own result.
     let others = hosts.iter().map(|host| (host, decide(host)));
@@ -263,14 +265,14 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let mut lines = vec![format!(
         "{principal} {} {operation} on {resource}{from}: {}.",
         may_or_may_not(decision),
-        reason(decision, resource)
+        decision_reason(decision, resource)
     )];
-    let other = |(host, other): &(&String, AccessDecision<'_>)| {
-        format!("From {host} it {}: {}.", may_or_may_not(*other), reason(*other, resource))
+    let other = |(host, other): &(&String, AclDecision<'_>)| {
+        format!("From {host} it {}: {}.", may_or_may_not(*other), decision_reason(*other, resource))
     };
     lines.extend(others.iter().map(other));
-    lines.extend(unknown.iter().map(|unknown| format!("{unknown}.")));
-    if !decision.is_allowed() && !matches!(decision, AccessDecision::Denied(_)) {
+    lines.extend(unreported.iter().map(|unreported| format!("{unreported}.")));
+    if !decision.is_allowed() && !matches!(decision, AclDecision::Denied(_)) {
         let change = AclChange {
             principal: principal.to_owned(),
             operations: AclOperations(vec![operation]),
@@ -283,21 +285,21 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
             kafka_acls_command(&change, "add", transport).map(|line| format!("An administrator allows it:\n  {line}")),
         );
     }
-    let other = |(host, other): &(&String, AccessDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": reason(*other, resource) });
+    let other = |(host, other): &(&String, AclDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": decision_reason(*other, resource) });
     let mut data = decision_json(query, decision);
     data["other_hosts"] = others.iter().map(other).collect();
-    data["not_known"] = json!(unknown);
+    data["not_known"] = json!(unreported);
     Ok(Reply::with_data(lines.join("\n"), data))
 }
 
 /// The result as JSON.
-fn decision_json(query: AccessQuery<'_>, decision: AccessDecision<'_>) -> Value {
+fn decision_json(query: AccessQuery<'_>, decision: AclDecision<'_>) -> Value {
     let AccessQuery { principal, operation, resource, host } = query;
     let (acl, by) = match decision {
-        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => (json!(AclJson::from(acl)), "acl"),
-        AccessDecision::SuperUser => (Value::Null, SUPER_USERS),
-        AccessDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
-        AccessDecision::NoMatchingAllow => (Value::Null, "no acl"),
+        AclDecision::Allowed(acl) | AclDecision::Denied(acl) => (json!(AclJson::from(acl)), "acl"),
+        AclDecision::SuperUser => (Value::Null, SUPER_USERS),
+        AclDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
+        AclDecision::NoMatchingAllow => (Value::Null, "no acl"),
     };
     json!({
         "allowed": decision.is_allowed(),
@@ -308,7 +310,7 @@ fn decision_json(query: AccessQuery<'_>, decision: AccessDecision<'_>) -> Value 
         "host": host,
         "decided_by": by,
         "acl": acl,
-        "reason": reason(decision, resource),
+        "reason": decision_reason(decision, resource),
     })
 }
 
@@ -319,7 +321,10 @@ fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport)
 }
 
 /// The ACLs of a change that exist, and those that do not.
-fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
+fn partition_existing_acls(
+    change: &AclChange,
+    transport: &mut dyn Transport,
+) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
     let filter = AclFilter { kind: Some(change.resource.kind), name: None };
     let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
     Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
@@ -330,7 +335,7 @@ fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Resu
 /// # Errors
 /// Why this is not known.
 pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
-    let compared = with_retries(transport, |transport| split_by_existence(change, transport));
+    let compared = with_retries(transport, |transport| partition_existing_acls(change, transport));
     compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
 }
 
@@ -339,21 +344,21 @@ fn format_acls(acls: &[Acl]) -> String {
 }
 
 /// The changed ACLs, with the equivalent command of Kafka's own tool.
-fn change_reply(what: &str, acls: &[Acl], same_as: Option<String>) -> Reply {
+fn change_reply(verb: &str, acls: &[Acl], kafka_command: Option<String>) -> Reply {
     let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
-    let line = same_as.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
-    let key = what.to_lowercase();
-    Reply::with_data(format!("{what}:\n{}{line}", format_acls(acls)), json!({ key: data, "same_as": same_as }))
+    let line = kafka_command.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
+    let key = verb.to_lowercase();
+    Reply::with_data(format!("{verb}:\n{}{line}", format_acls(acls)), json!({ key: data, "same_as": kafka_command }))
 }
 
 /// An ACL as a request to create it contains it.
 pub fn to_acl_creation(acl: &Acl) -> AclCreation {
     AclCreation::default()
         .with_resource_type(acl.resource.code())
-        .with_resource_name(text(&acl.name))
+        .with_resource_name(str_bytes(&acl.name))
         .with_resource_pattern_type(acl.pattern.code())
-        .with_principal(text(&acl.principal))
-        .with_host(text(&acl.host))
+        .with_principal(str_bytes(&acl.principal))
+        .with_host(str_bytes(&acl.host))
         .with_operation(acl.operation.code())
         .with_permission_type(acl.permission.code())
 }
@@ -369,17 +374,17 @@ fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, Admin
 }
 
 fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (existing, missing) = split_by_existence(change, transport)?;
+    let (existing, missing) = partition_existing_acls(change, transport)?;
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
     }
     let filter = |acl: &Acl| {
         DeleteAclsFilter::default()
             .with_resource_type_filter(acl.resource.code())
-            .with_resource_name_filter(Some(text(&acl.name)))
+            .with_resource_name_filter(Some(str_bytes(&acl.name)))
             .with_pattern_type_filter(acl.pattern.code())
-            .with_principal_filter(Some(text(&acl.principal)))
-            .with_host_filter(Some(text(&acl.host)))
+            .with_principal_filter(Some(str_bytes(&acl.principal)))
+            .with_host_filter(Some(str_bytes(&acl.host)))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code())
     };

@@ -4,12 +4,12 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
-use super::{AdminError, Transport, check_error, pluralize, send_request, text};
+use super::{AdminError, Transport, check_error, pluralize, send_request, str_bytes};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 use kafkarium_client::RequestTarget;
-use kafkarium_command::values::Setting;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ConfigEntity, Reply};
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ fn resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
 }
 
 /// Where a value comes from, in words (Kafka's `ConfigSource`).
-fn source_name(code: i8) -> &'static str {
+fn config_source_name(code: i8) -> &'static str {
     match code {
         1 => "topic",
         2 => "broker",
@@ -55,7 +55,7 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
     let (kind, name, to) = resource(entity);
     let resource = DescribeConfigsResource::default()
         .with_resource_type(kind)
-        .with_resource_name(text(&name))
+        .with_resource_name(str_bytes(&name))
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
     let response = send_request!(transport, to, DescribeConfigs, request)?;
@@ -74,11 +74,11 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
                 None => "(none)",
             };
             let fixed = if config.read_only { ", fixed" } else { "" };
-            lines.push(format!("{} = {shown} ({}{fixed})", config.name, source_name(config.config_source)));
+            lines.push(format!("{} = {shown} ({}{fixed})", config.name, config_source_name(config.config_source)));
             data.push(json!({
                 "name": config.name.to_string(),
                 "value": value,
-                "source": source_name(config.config_source),
+                "source": config_source_name(config.config_source),
                 "read_only": config.read_only,
                 "sensitive": config.is_sensitive,
             }));
@@ -91,66 +91,66 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
 }
 
 /// The settings of a topic itself, by name.
-pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Result<Vec<Setting>, AdminError> {
+pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Result<Vec<KeyValueArg>, AdminError> {
     let resource = DescribeConfigsResource::default()
         .with_resource_type(TOPIC)
-        .with_resource_name(text(topic))
+        .with_resource_name(str_bytes(topic))
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
     let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
-    let mut topic_overrides = Vec::new();
+    let mut overrides = Vec::new();
     for result in &response.results {
         check_error(topic, result.error_code, result.error_message.as_ref())?;
-        let set =
+        let is_override =
             result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
-        topic_overrides.extend(set.filter_map(|config| {
-            Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+        overrides.extend(is_override.filter_map(|config| {
+            Some(KeyValueArg { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
         }));
     }
-    topic_overrides.sort_by(|a, b| a.key.cmp(&b.key));
-    Ok(topic_overrides)
+    overrides.sort_by(|a, b| a.key.cmp(&b.key));
+    Ok(overrides)
 }
 
 pub(super) fn alter(
     entity: &ConfigEntity,
-    changed: &[Setting],
+    changed: &[KeyValueArg],
     deleted: &[String],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    set(entity, changed, deleted, transport)?;
+    alter_entity(entity, changed, deleted, transport)?;
     let what = pluralize(changed.len() + deleted.len(), "setting");
     let data = json!({"set": changed.len(), "deleted": deleted.len()});
     Ok(Reply::with_data(format!("{entity}: {what} changed."), data))
 }
 
 /// An entity, the settings to set, and those to reset to their defaults.
-pub(super) type ConfigChange = (ConfigEntity, Vec<Setting>, Vec<String>);
+pub(super) type EntityConfigChange = (ConfigEntity, Vec<KeyValueArg>, Vec<String>);
 
 /// Changes settings.
-pub(super) fn set(
+pub(super) fn alter_entity(
     entity: &ConfigEntity,
-    changed: &[Setting],
+    changed: &[KeyValueArg],
     deleted: &[String],
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    set_all(&[(entity.clone(), changed.to_vec(), deleted.to_vec())], transport)
+    alter_entities(&[(entity.clone(), changed.to_vec(), deleted.to_vec())], transport)
 }
 
 /// Changes settings with one request: of one entity, or of several topics.
-pub(super) fn set_all(changes: &[ConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
+pub(super) fn alter_entities(changes: &[EntityConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
     let Some((first, ..)) = changes.first() else { return Ok(()) };
     let (.., to) = resource(first);
-    let wire = |(entity, changed, deleted): &ConfigChange| {
+    let wire = |(entity, changed, deleted): &EntityConfigChange| {
         let (kind, name, _) = resource(entity);
-        let set = changed.iter().map(|setting| {
-            let config = AlterableConfig::default().with_name(text(&setting.key)).with_config_operation(SET);
-            config.with_value(Some(text(&setting.value)))
+        let set_ops = changed.iter().map(|setting| {
+            let config = AlterableConfig::default().with_name(str_bytes(&setting.key)).with_config_operation(SET);
+            config.with_value(Some(str_bytes(&setting.value)))
         });
-        let delete = deleted
-            .iter()
-            .map(|key| AlterableConfig::default().with_name(text(key)).with_config_operation(DELETE).with_value(None));
-        let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(text(&name));
-        resource.with_configs(set.chain(delete).collect())
+        let delete = deleted.iter().map(|key| {
+            AlterableConfig::default().with_name(str_bytes(key)).with_config_operation(DELETE).with_value(None)
+        });
+        let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(str_bytes(&name));
+        resource.with_configs(set_ops.chain(delete).collect())
     };
     let request = IncrementalAlterConfigsRequest::default().with_resources(changes.iter().map(wire).collect());
     let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;

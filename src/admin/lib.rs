@@ -11,10 +11,10 @@ pub mod acls;
 mod configs;
 pub mod groups;
 mod partitions;
+pub mod permissions;
 mod quorum;
 mod quotas;
 pub mod reassignment;
-pub mod rights;
 pub mod runner;
 #[cfg(test)]
 mod tests;
@@ -178,7 +178,7 @@ impl AdminError {
     pub fn into_message(self, transport: &dyn Transport) -> String {
         let missing = self
             .code
-            .filter(|code| rights::is_authorization_error(*code))
+            .filter(|code| permissions::is_authorization_error(*code))
             .and_then(|error| transport.explain_denial(error, &self.reason));
         missing.unwrap_or(self.reason)
     }
@@ -199,7 +199,7 @@ impl AdminError {
                 | ErrorCode::NotCoordinator
         );
         // For a missing right the broker's message only repeats the error code.
-        let detail = if rights::is_authorization_error(error) { String::new() } else { detail };
+        let detail = if permissions::is_authorization_error(error) { String::new() } else { detail };
         AdminError { is_retriable, ..AdminError::with_code(error, format!("{what}: {error}{detail}")) }
     }
 }
@@ -239,9 +239,9 @@ macro_rules! send_request {
 use send_request;
 
 /// Metadata of one topic, or of all.
-fn metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
+fn fetch_metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match transport.send(RequestTarget::Any, MetadataCache::request(names.as_deref(), false)) {
+    match transport.send(RequestTarget::Any, MetadataCache::build_request(names.as_deref(), false)) {
         Ok(Response::Metadata(response)) => Ok(response),
         Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
         Err(reason) => Err(AdminError::no_response(reason)),
@@ -249,15 +249,15 @@ fn metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<Metada
 }
 
 /// A text as the string type of Kafka's messages.
-pub fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
+pub fn str_bytes(value: &str) -> StrBytes {
+    StrBytes::from_string(value.to_owned())
 }
 
-fn broker_id(id: m::BrokerId) -> BrokerId {
+fn from_wire_id(id: m::BrokerId) -> BrokerId {
     BrokerId(id.0)
 }
 
-fn wire_broker_id(id: BrokerId) -> m::BrokerId {
+fn to_wire_id(id: BrokerId) -> m::BrokerId {
     m::BrokerId(id.0)
 }
 

@@ -4,7 +4,7 @@
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
-use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, wire_broker_id};
+use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, to_wire_id};
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const PREFERRED: i8 = 0;
 pub(super) const UNCLEAN: i8 = 1;
 
-fn by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
+fn group_by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
         topics.entry(&partition.topic).or_default().push(partition.partition);
@@ -45,9 +45,9 @@ fn json_names(partitions: &[PartitionArg]) -> Vec<String> {
 pub(super) type RejectedMoves = BTreeMap<PartitionArg, String>;
 
 /// The same in a sentence; `None` without any.
-pub(super) fn rejection_summary(refused: &RejectedMoves) -> Option<String> {
-    let reason = refused.values().next()?;
-    Some(match refused.len() {
+pub(super) fn rejection_summary(rejected: &RejectedMoves) -> Option<String> {
+    let reason = rejected.values().next()?;
+    Some(match rejected.len() {
         1 => format!("Refused: {reason}."),
         number => format!("{} are refused, one of them: {reason}.", pluralize(number, "partition")),
     })
@@ -64,7 +64,7 @@ pub(super) fn alter_reassignments(
 ) -> Result<RejectedMoves, AdminError> {
     let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
     for (partition, to) in moves {
-        let replicas = to.map(|to| to.iter().copied().map(wire_broker_id).collect());
+        let replicas = to.map(|to| to.iter().copied().map(to_wire_id).collect());
         let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
         topics.entry(&partition.topic).or_default().push(part);
     }
@@ -75,19 +75,19 @@ pub(super) fn alter_reassignments(
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
     let response = send_request!(transport, RequestTarget::Any, AlterPartitionReassignments, request)?;
     check_error("reassign", response.error_code, response.error_message.as_ref())?;
-    let (mut refused, mut first) = (RejectedMoves::new(), None);
+    let (mut rejected, mut first) = (RejectedMoves::new(), None);
     for topic in &response.responses {
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
             if let Err(error) = check_error(&partition.to_string(), part.error_code, part.error_message.as_ref()) {
-                refused.insert(partition, error.reason.clone());
+                rejected.insert(partition, error.reason.clone());
                 first.get_or_insert(error);
             }
         }
     }
     match first {
-        Some(error) if refused.len() == moves.len() => Err(error),
-        _ => Ok(refused),
+        Some(error) if rejected.len() == moves.len() => Err(error),
+        _ => Ok(rejected),
     }
 }
 
@@ -98,13 +98,13 @@ pub(super) fn reassign(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let moves: Vec<_> = partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
-    let refused = alter_reassignments(&moves, transport)?;
-    let started: Vec<PartitionArg> = partitions.iter().filter(|one| !refused.contains_key(one)).cloned().collect();
+    let rejected = alter_reassignments(&moves, transport)?;
+    let started: Vec<PartitionArg> = partitions.iter().filter(|one| !rejected.contains_key(one)).cloned().collect();
     let message = match to {
         Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
         None => format!("{}: called off.", join_names(&started)),
     };
-    if let Some(rejection_summary) = rejection_summary(&refused) {
+    if let Some(rejection_summary) = rejection_summary(&rejected) {
         return Ok(Reply::failed(format!("{message} {rejection_summary}")));
     }
     let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
@@ -132,7 +132,7 @@ pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSe
 
 /// Elects leaders; no partitions means all.
 pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let topics = by_topic(partitions)
+    let topics = group_by_topic(partitions)
         .into_iter()
         .map(|(name, numbers)| TopicPartitions::default().with_topic(topic_name(name)).with_partitions(numbers));
     let topics: Vec<_> = topics.collect();
@@ -167,7 +167,7 @@ pub(super) fn delete_records(
     before: Option<i64>,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let topic = super::topics::find(&partition.topic, transport)?;
+    let topic = super::topics::topic_metadata(&partition.topic, transport)?;
     let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
     let leader = match found {
         Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),

@@ -2,13 +2,13 @@
 //!
 //! Not here: how brokers apply them (`engine/quota`).
 
-use super::{AdminError, Transport, check_error, format_table, send_request, text, with_retries};
+use super::{AdminError, Transport, check_error, format_table, send_request, str_bytes, with_retries};
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
 use kafkarium_command::access::{QuotaJson, QuotaTarget};
-use kafkarium_command::values::Setting;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{QuotaCommand, Reply};
 use serde_json::json;
 
@@ -19,9 +19,9 @@ fn target(quota: &QuotaJson) -> QuotaTarget {
 pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
     let outcome = with_retries(transport, |transport| match command {
         QuotaCommand::List => list(transport),
-        QuotaCommand::Set { whose: target, quotas } => {
-            let quota = |setting: &Setting| (setting.key.clone(), setting.value.parse().ok());
-            alter_quotas(target, &quotas.iter().map(quota).collect::<Vec<_>>(), transport)
+        QuotaCommand::Set { whose: target, quotas: describe_quotas } => {
+            let quota = |setting: &KeyValueArg| (setting.key.clone(), setting.value.parse().ok());
+            alter_quotas(target, &describe_quotas.iter().map(quota).collect::<Vec<_>>(), transport)
         }
         QuotaCommand::Remove { whose: target, keys } => {
             alter_quotas(target, &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(), transport)
@@ -30,7 +30,7 @@ pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
     outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
-fn quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
+fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
     let request = DescribeClientQuotasRequest::default();
     let response = send_request!(transport, RequestTarget::Any, DescribeClientQuotas, request)?;
     check_error("quotas", response.error_code, response.error_message.as_ref())?;
@@ -52,7 +52,7 @@ fn quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
 }
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let known = quotas(transport)?;
+    let known = describe_quotas(transport)?;
     let row = |one: &QuotaJson| vec![target(one).to_string(), one.key.clone(), one.value.to_string()];
     let text = match known.as_slice() {
         [] => "no quotas".to_owned(),
@@ -64,18 +64,18 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
 /// Sets quotas, and removes those without a value.
 fn alter_quotas(
     target: &QuotaTarget,
-    quotas: &[(String, Option<f64>)],
+    values: &[(String, Option<f64>)],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let part = |(kind, name): (&str, &String)| {
-        let name = Some(name).filter(|name| !name.is_empty()).map(|name| text(name));
-        EntityData::default().with_entity_type(text(kind)).with_entity_name(name)
+        let name = Some(name).filter(|name| !name.is_empty()).map(|name| str_bytes(name));
+        EntityData::default().with_entity_type(str_bytes(kind)).with_entity_name(name)
     };
     let op = |(key, value): &(String, Option<f64>)| {
-        OpData::default().with_key(text(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
+        OpData::default().with_key(str_bytes(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
     };
     let entry = EntryData::default().with_entity(target.entity_parts().map(part).collect());
-    let entry = entry.with_ops(quotas.iter().map(op).collect());
+    let entry = entry.with_ops(values.iter().map(op).collect());
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
     let response = send_request!(transport, RequestTarget::Any, AlterClientQuotas, request)?;
     for entry in &response.entries {
@@ -85,7 +85,7 @@ fn alter_quotas(
         Some(value) => format!("{key} = {value}"),
         None => format!("no {key}"),
     };
-    let text = format!("{target}: {}.", quotas.iter().map(render).collect::<Vec<_>>().join(", "));
+    let text = format!("{target}: {}.", values.iter().map(render).collect::<Vec<_>>().join(", "));
     let data = json!({ "text": text });
     Ok(Reply::with_data(text, data))
 }

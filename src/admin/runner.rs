@@ -26,7 +26,7 @@ enum ReplayStep {
 
 /// What the command needs next.
 #[derive(Debug, Clone)]
-enum NextAction {
+enum ReplayAction {
     Send(RequestTarget, Box<Request>),
     Pause(Duration),
 }
@@ -34,7 +34,7 @@ enum NextAction {
 /// Replays the past events, and stops after the last one.
 struct Replay<'a> {
     steps: std::slice::Iter<'a, ReplayStep>,
-    next_action: Option<NextAction>,
+    next_action: Option<ReplayAction>,
     has_time: bool,
 }
 
@@ -43,7 +43,7 @@ impl Transport for Replay<'_> {
         match self.steps.next() {
             Some(ReplayStep::Response(response)) => return Ok((**response).clone()),
             Some(ReplayStep::Waited) => panic!("the same responses lead to the same requests"),
-            None => _ = self.next_action.get_or_insert(NextAction::Send(to, Box::new(request))),
+            None => _ = self.next_action.get_or_insert(ReplayAction::Send(to, Box::new(request))),
         }
         Err(RequestError::connection("the request is not sent yet"))
     }
@@ -51,7 +51,7 @@ impl Transport for Replay<'_> {
     fn wait(&mut self, pause: Duration) -> bool {
         let has_waited = self.steps.next().is_some();
         if !has_waited && self.has_time {
-            self.next_action.get_or_insert(NextAction::Pause(pause));
+            self.next_action.get_or_insert(ReplayAction::Pause(pause));
         }
         has_waited
     }
@@ -80,7 +80,7 @@ impl AdminOperation for Command {
 
 /// Runs an admin operation as a non-blocking client, by replaying it with the responses received so far.
 #[derive(Debug, Clone)]
-pub struct OperationRunner<D: AdminOperation = Command> {
+pub struct AdminRunner<D: AdminOperation = Command> {
     operation: D,
     steps: Vec<ReplayStep>,
     deadline_ms: u64,
@@ -92,11 +92,11 @@ pub struct OperationRunner<D: AdminOperation = Command> {
     pub reply: Option<D::Outcome>,
 }
 
-impl<D: AdminOperation> OperationRunner<D> {
-    /// A machine that retries until a moment. `first_request_id` numbers its first request.
-    pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> OperationRunner<D> {
+impl<D: AdminOperation> AdminRunner<D> {
+    /// A runner that retries until a deadline. `first_request_id` numbers its first request.
+    pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> AdminRunner<D> {
         let (steps, addresses, request_id) = (Vec::new(), Vec::new(), first_request_id);
-        OperationRunner {
+        AdminRunner {
             operation,
             steps,
             deadline_ms,
@@ -108,7 +108,7 @@ impl<D: AdminOperation> OperationRunner<D> {
         }
     }
 
-    /// The number for the first request of the next machine.
+    /// The number for the first request of the next runner.
     pub fn next_request_id(&self) -> u64 {
         self.request_id + 1
     }
@@ -118,7 +118,7 @@ impl<D: AdminOperation> OperationRunner<D> {
     }
 }
 
-impl<D: AdminOperation> Client for OperationRunner<D> {
+impl<D: AdminOperation> Client for AdminRunner<D> {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
         if self.reply.is_some() || self.is_in_flight {
@@ -133,13 +133,13 @@ impl<D: AdminOperation> Client for OperationRunner<D> {
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
-            Some(NextAction::Send(to, request)) => {
+            Some(ReplayAction::Send(to, request)) => {
                 self.request_id += 1;
                 self.is_in_flight = true;
                 let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
                 output.requests.push(OutgoingRequest { id, to, request: *request, timeout_ms, expects_response: true });
             }
-            Some(NextAction::Pause(pause)) => {
+            Some(ReplayAction::Pause(pause)) => {
                 let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
                 self.steps.push(ReplayStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;

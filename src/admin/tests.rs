@@ -1,6 +1,6 @@
 //! Commands against a cluster with scripted responses: the requests, their targets, and the output.
 
-use super::runner::OperationRunner;
+use super::runner::AdminRunner;
 use super::*;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
@@ -57,7 +57,7 @@ fn expect_failure(reply: Reply) -> String {
 }
 
 /// `orders` with two partitions; the second has the given leader.
-fn orders(second_leader: i32) -> Response {
+fn orders_metadata(second_leader: i32) -> Response {
     let wire = |ids: &[i32]| ids.iter().map(|id| BrokerId(*id)).collect::<Vec<_>>();
     let partition = |index, leader| {
         MetadataResponsePartition::default()
@@ -68,12 +68,12 @@ fn orders(second_leader: i32) -> Response {
             .with_isr_nodes(wire(&[1, 3]))
     };
     let topic = MetadataResponseTopic::default()
-        .with_name(Some(TopicName(text("orders"))))
+        .with_name(Some(TopicName(str_bytes("orders"))))
         .with_partitions(vec![partition(0, 1), partition(1, second_leader)]);
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
-fn unknown_topic() -> Response {
+fn unknown_topic_metadata() -> Response {
     let topic = MetadataResponseTopic::default().with_error_code(ErrorCode::UnknownTopicOrPartition.code());
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
@@ -86,14 +86,15 @@ fn offsets(found: &[(i32, i64)]) -> Response {
     Response::ListOffsets(ListOffsetsResponse::default().with_topics(vec![topic]))
 }
 
-fn created(error: ErrorCode, message: Option<&str>) -> Response {
-    let result = CreatableTopicResult::default().with_error_code(error.code()).with_error_message(message.map(text));
+fn create_topics_response(error: ErrorCode, message: Option<&str>) -> Response {
+    let result =
+        CreatableTopicResult::default().with_error_code(error.code()).with_error_message(message.map(str_bytes));
     Response::CreateTopics(CreateTopicsResponse::default().with_topics(vec![result]))
 }
 
 #[test]
 fn a_topic_is_described_with_the_offsets_its_leaders_report() {
-    let responses = vec![orders(-1), offsets(&[(0, 5)]), offsets(&[(0, 120)])];
+    let responses = vec![orders_metadata(-1), offsets(&[(0, 5)]), offsets(&[(0, 120)])];
     let (reply, script) = run_script("topic describe orders", responses);
     let (text, data) = expect_done(reply);
     let lines: Vec<&str> = text.lines().collect();
@@ -107,20 +108,25 @@ fn a_topic_is_described_with_the_offsets_its_leaders_report() {
 
 #[test]
 fn a_partition_is_described_where_no_topic_has_that_name() {
-    let responses = vec![unknown_topic(), orders(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
+    let responses = vec![unknown_topic_metadata(), orders_metadata(2), offsets(&[(1, 0)]), offsets(&[(1, 7)])];
     let (text, _) = expect_done(run_script("topic describe orders-1", responses).0);
     assert_eq!(text, "orders-1 · leader 2 · epoch 3 · isr 1,3 · replicas 1,2,3 · offsets 0 to 7");
-    let responses = vec![unknown_topic(), orders(2)];
+    let responses = vec![unknown_topic_metadata(), orders_metadata(2)];
     assert_eq!(expect_failure(run_script("topic describe orders-9", responses).0), "there is no partition orders-9");
     assert_eq!(
-        expect_failure(run_script("topic describe nothing", vec![unknown_topic()]).0),
+        expect_failure(run_script("topic describe nothing", vec![unknown_topic_metadata()]).0),
         "there is no topic nothing"
     );
 }
 
 #[test]
 fn a_topic_is_created_once_every_partition_has_a_leader() {
-    let responses = vec![created(ErrorCode::None, None), unknown_topic(), orders(-1), orders(2)];
+    let responses = vec![
+        create_topics_response(ErrorCode::None, None),
+        unknown_topic_metadata(),
+        orders_metadata(-1),
+        orders_metadata(2),
+    ];
     let line = "topic create orders --partitions 2 --replicas 3 --config retention.ms=1000";
     let (reply, script) = run_script(line, responses);
     assert_eq!(expect_done(reply).0, "orders is created: 2 partitions, 3 replicas.");
@@ -132,7 +138,7 @@ fn a_topic_is_created_once_every_partition_has_a_leader() {
 
 #[test]
 fn errors_carry_kafkas_name_and_the_brokers_message() {
-    let responses = vec![created(ErrorCode::TopicAlreadyExists, Some("Topic 'orders' already exists."))];
+    let responses = vec![create_topics_response(ErrorCode::TopicAlreadyExists, Some("Topic 'orders' already exists."))];
     let failed = expect_failure(run_script("topic create orders", responses).0);
     assert_eq!(failed, "orders: TOPIC_ALREADY_EXISTS: Topic 'orders' already exists.");
     assert_eq!(expect_failure(run_script("topic list", vec![]).0), "nobody answers");
@@ -140,25 +146,26 @@ fn errors_carry_kafkas_name_and_the_brokers_message() {
 
 #[test]
 fn retriable_errors_are_retried_until_the_timeout() {
-    let not_controller = || created(ErrorCode::NotController, None);
-    let responses = vec![not_controller(), not_controller(), created(ErrorCode::None, None), orders(2)];
+    let not_controller = || create_topics_response(ErrorCode::NotController, None);
+    let responses =
+        vec![not_controller(), not_controller(), create_topics_response(ErrorCode::None, None), orders_metadata(2)];
     let (reply, script) = run_script("topic create orders", responses);
-    assert!(reply.is_done() && script.waits == 2);
+    assert!(reply.is_success() && script.waits == 2);
     let (reply, _) = run_script("topic create orders", (0..9).map(|_| not_controller()).collect());
     assert_eq!(expect_failure(reply), "orders: NOT_CONTROLLER");
 }
 
 #[test]
-fn replicas_by_hand_go_out_in_their_order() {
-    let responses = vec![created(ErrorCode::None, None), orders(2)];
+fn a_manual_assignment_is_sent_in_its_order() {
+    let responses = vec![create_topics_response(ErrorCode::None, None), orders_metadata(2)];
     let (_, script) = run_script("topic create orders --assignment 3:1,2:3", responses);
     let Request::CreateTopics(request) = &script.requests[0].1 else { panic!("something else was asked") };
-    let by_hand: Vec<Vec<i32>> = request.topics[0]
+    let manual: Vec<Vec<i32>> = request.topics[0]
         .assignments
         .iter()
         .map(|assignment| assignment.broker_ids.iter().map(|id| id.0).collect())
         .collect();
-    assert_eq!(by_hand, [[3, 1], [2, 3]]);
+    assert_eq!(manual, [[3, 1], [2, 3]]);
     assert_eq!(request.topics[0].num_partitions, -1);
 }
 
@@ -166,8 +173,8 @@ fn replicas_by_hand_go_out_in_their_order() {
 fn settings_of_a_broker_are_requested_from_that_broker() {
     let config = |name: &str, source| {
         DescribeConfigsResourceResult::default()
-            .with_name(text(name))
-            .with_value(Some(text("1")))
+            .with_name(str_bytes(name))
+            .with_value(Some(str_bytes("1")))
             .with_config_source(source)
     };
     let result = DescribeConfigsResult::default().with_configs(vec![config("b", 4), config("a", 2), config("c", 5)]);
@@ -182,7 +189,7 @@ fn settings_of_a_broker_are_requested_from_that_broker() {
 fn an_election_that_was_not_needed_is_no_error() {
     let part = |id, error: ErrorCode| PartitionResult::default().with_partition_id(id).with_error_code(error.code());
     let results = ReplicaElectionResult::default()
-        .with_topic(TopicName(text("orders")))
+        .with_topic(TopicName(str_bytes("orders")))
         .with_partition_result(vec![part(0, ErrorCode::ElectionNotNeeded), part(1, ErrorCode::None)]);
     let response = ElectLeadersResponse::default().with_replica_election_results(vec![results]);
     let (reply, script) = run_script("elect preferred", vec![Response::ElectLeaders(response)]);
@@ -199,7 +206,7 @@ fn records_are_deleted_at_the_leader() {
     let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
     let response = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders(2), response]);
+    let (reply, script) = run_script("topic delete-records orders-1 --before 40", vec![orders_metadata(2), response]);
     assert_eq!(expect_done(reply).0, "orders-1 begins at offset 40 now.");
     assert_eq!(script.requests[1].0, RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(2)));
 }
@@ -237,12 +244,12 @@ fn other_commands_are_not_for_any_cluster() {
 fn members_without_partitions_are_listed_too() {
     let coordinator = find_coordinator_response::Coordinator::default().with_node_id(BrokerId(2));
     let member = describe_groups_response::DescribedGroupMember::default()
-        .with_member_id(text("w-1"))
-        .with_client_id(text("worker"));
+        .with_member_id(str_bytes("w-1"))
+        .with_client_id(str_bytes("worker"));
     let group = |kind: &str| {
         describe_groups_response::DescribedGroup::default()
-            .with_group_state(text("Stable"))
-            .with_protocol_type(text(kind))
+            .with_group_state(str_bytes("Stable"))
+            .with_protocol_type(str_bytes(kind))
             .with_members(vec![member.clone()])
     };
     let responses = |kind: &str| {
@@ -266,14 +273,14 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let respond = |response| RequestResult::Response(Box::new(response));
     let leader = |id| RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(id));
     let mut runner =
-        OperationRunner::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
+        AdminRunner::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
     let mut now_ms = 0;
     let mut ends = vec![
-        (RequestTarget::Any, respond(orders(-1))),
-        (RequestTarget::Any, respond(orders(2))),
+        (RequestTarget::Any, respond(orders_metadata(-1))),
+        (RequestTarget::Any, respond(orders_metadata(2))),
         (leader(2), RequestResult::Failed(RequestError::connection("connection reset"))),
         // Another may lead now: all requests are repeated.
-        (RequestTarget::Any, respond(orders(3))),
+        (RequestTarget::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),
     ]
     .into_iter();
@@ -292,7 +299,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
 
 #[test]
 fn a_polled_command_ends_at_its_deadline() {
-    let mut runner = OperationRunner::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
+    let mut runner = AdminRunner::new(parse_line("topic delete-records orders-1").expect("a command"), 0, 5_000);
     let mut now_ms = 0;
     while runner.reply.is_none() {
         let output = runner.poll(now_ms);
@@ -300,7 +307,7 @@ fn a_polled_command_ends_at_its_deadline() {
         output
             .requests
             .into_iter()
-            .for_each(|call| runner.on_result(now_ms, call.id, RequestResult::Response(Box::new(orders(-1)))));
+            .for_each(|call| runner.on_result(now_ms, call.id, RequestResult::Response(Box::new(orders_metadata(-1)))));
     }
     assert_eq!(expect_failure(runner.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
     assert!((5_000..5_200).contains(&now_ms));
@@ -322,7 +329,7 @@ fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
         let generation = std::cell::Cell::new(0);
         let membership = || {
             generation.set(generation.get() + 1);
-            groups::topic_lock::GroupMembership { member: "a".to_owned(), generation: generation.get() }
+            groups::topic_lock::MemberGeneration { member_id: "a".to_owned(), generation: generation.get() }
         };
         let offsets = [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))].into();
         let result = groups::offsets::commit_as_member("copy", &offsets, membership, &mut script);

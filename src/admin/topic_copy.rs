@@ -6,9 +6,11 @@
 //!
 //! Not here: records (`client::copying`) and groups (`groups::list_offsets`).
 
-use super::rights::is_authorization_error;
+use super::permissions::is_authorization_error;
 use super::topics::{self, EARLIEST, LATEST};
-use super::{AdminError, TIMEOUT_MS, Transport, broker_id, check_error, metadata, send_request, text, with_retries};
+use super::{
+    AdminError, TIMEOUT_MS, Transport, check_error, fetch_metadata, from_wire_id, send_request, str_bytes, with_retries,
+};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -20,7 +22,7 @@ use kafka_protocol::messages::{
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::{TopicPartition, topic_name};
 use kafkarium_command::Reply;
-use kafkarium_command::values::Setting;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -32,7 +34,7 @@ const TOPIC: i8 = 2;
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 /// Topics in one request for settings.
 const TOPICS_PER_REQUEST: usize = 200;
-/// The kind of key that is a transactional id.
+/// The key type of FindCoordinator for a transactional id.
 const TRANSACTION_KEY_TYPE: i8 = 1;
 /// The default of `max.message.bytes`: a topic's largest batch, in bytes.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
@@ -51,7 +53,7 @@ const EXCLUDED_CONFIGS: [&str; 5] = [
 pub struct ClusterInfo {
     /// Its id, if it reports one.
     pub id: Option<String>,
-    pub brokers: usize,
+    pub broker_count: usize,
     /// Its topics, by name.
     pub topics: BTreeMap<String, TopicInfo>,
 }
@@ -63,28 +65,28 @@ pub struct TopicInfo {
     /// Whether it is internal to the cluster.
     pub is_internal: bool,
     /// How many replicas each partition has.
-    pub replicas: usize,
+    pub replication_factor: usize,
     /// Each partition with its leader.
     pub leaders: BTreeMap<i32, Option<i32>>,
 }
 
 /// The settings of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicSettings {
+pub struct TopicConfigs {
     /// The settings of the topic itself.
-    pub overrides: Vec<Setting>,
+    pub overrides: Vec<KeyValueArg>,
     /// Its effective `max.message.bytes`.
     pub max_message_bytes: usize,
 }
 
-impl Default for TopicSettings {
+impl Default for TopicConfigs {
     /// The defaults of Kafka's brokers.
-    fn default() -> TopicSettings {
-        TopicSettings { overrides: Vec::new(), max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES }
+    fn default() -> TopicConfigs {
+        TopicConfigs { overrides: Vec::new(), max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES }
     }
 }
 
-fn retry_or_message<T>(
+fn retry_with_message<T>(
     transport: &mut dyn Transport,
     attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
 ) -> Result<T, String> {
@@ -96,7 +98,7 @@ fn retry_or_message<T>(
 /// # Errors
 /// Why they are unknown.
 pub fn describe_cluster(transport: &mut dyn Transport) -> Result<ClusterInfo, String> {
-    retry_or_message(transport, |transport| metadata(None, transport)).map(to_cluster_info)
+    retry_with_message(transport, |transport| fetch_metadata(None, transport)).map(to_cluster_info)
 }
 
 fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
@@ -106,14 +108,14 @@ fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
         let found = TopicInfo {
             id: topic.topic_id,
             is_internal: topic.is_internal,
-            replicas: topic.partitions.iter().map(|part| part.replica_nodes.len()).max().unwrap_or(0),
+            replication_factor: topic.partitions.iter().map(|part| part.replica_nodes.len()).max().unwrap_or(0),
             leaders: leaders.collect(),
         };
         Some((topic.name?.0.to_string(), found))
     };
     ClusterInfo {
         id: response.cluster_id.map(|id| id.to_string()).filter(|id| !id.is_empty()),
-        brokers: response.brokers.len(),
+        broker_count: response.brokers.len(),
         topics: response.topics.into_iter().filter_map(topic).collect(),
     }
 }
@@ -122,49 +124,49 @@ fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
-    let response = retry_or_message(transport, |transport| metadata(None, transport))?;
-    Ok(response.brokers.iter().map(|broker| broker_id(broker.node_id)).collect())
+pub fn broker_ids(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
+    let response = retry_with_message(transport, |transport| fetch_metadata(None, transport))?;
+    Ok(response.brokers.iter().map(|broker| from_wire_id(broker.node_id)).collect())
 }
 
 /// The settings of each of these topics.
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicSettings>, String> {
-    fetch_settings(names, false, transport)
+pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicConfigs>, String> {
+    fetch_configs(names, false, transport)
 }
 
 /// The same without topics whose settings we may not read.
 ///
 /// # Errors
 /// Why the others are unknown.
-pub fn visible_settings(
+pub fn readable_configs(
     names: &[String],
     transport: &mut dyn Transport,
-) -> Result<BTreeMap<String, TopicSettings>, String> {
-    fetch_settings(names, true, transport)
+) -> Result<BTreeMap<String, TopicConfigs>, String> {
+    fetch_configs(names, true, transport)
 }
 
-fn fetch_settings(
+fn fetch_configs(
     names: &[String],
     skips_denied: bool,
     transport: &mut dyn Transport,
-) -> Result<BTreeMap<String, TopicSettings>, String> {
+) -> Result<BTreeMap<String, TopicConfigs>, String> {
     let mut found = BTreeMap::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
-        found.extend(retry_or_message(transport, |transport| fetch_settings_chunk(names, skips_denied, transport))?);
+        found.extend(retry_with_message(transport, |transport| fetch_config_chunk(names, skips_denied, transport))?);
     }
     Ok(found)
 }
 
-fn fetch_settings_chunk(
+fn fetch_config_chunk(
     names: &[String],
     skips_denied: bool,
     transport: &mut dyn Transport,
-) -> Result<Vec<(String, TopicSettings)>, AdminError> {
+) -> Result<Vec<(String, TopicConfigs)>, AdminError> {
     let resource = |name: &String| {
-        let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(name));
+        let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(str_bytes(name));
         resource.with_configuration_keys(None)
     };
     let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
@@ -177,7 +179,7 @@ fn fetch_settings_chunk(
         }
         check_error(&name, result.error_code, result.error_message.as_ref())?;
         let value = |config: &m::describe_configs_response::DescribeConfigsResourceResult| {
-            Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+            Some(KeyValueArg { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
         };
         let own =
             result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
@@ -185,7 +187,7 @@ fn fetch_settings_chunk(
         let largest = largest.and_then(|config| config.value.as_ref()?.parse().ok());
         found.push((
             name,
-            TopicSettings {
+            TopicConfigs {
                 overrides: own.filter_map(value).collect(),
                 max_message_bytes: largest.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
             },
@@ -215,14 +217,14 @@ pub fn list_offsets(
     spec: OffsetSpec,
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<TopicPartition, i64>, String> {
-    retry_or_message(transport, |transport| {
+    retry_with_message(transport, |transport| {
         let topics = describe_topics(names, transport)?;
         try_list_offsets(&topics, spec, transport)
     })
 }
 
 fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicInfo>, AdminError> {
-    let mut topics = to_cluster_info(metadata(None, transport)?).topics;
+    let mut topics = to_cluster_info(fetch_metadata(None, transport)?).topics;
     topics.retain(|name, _| names.contains(name));
     match names.iter().find(|name| !topics.contains_key(*name)) {
         Some(name) => {
@@ -237,7 +239,7 @@ fn try_list_offsets(
     spec: OffsetSpec,
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
-    let (mark, is_committed) = match spec {
+    let (timestamp, is_committed) = match spec {
         OffsetSpec::Earliest => (EARLIEST, false),
         OffsetSpec::LastStable => (LATEST, true),
         OffsetSpec::HighWatermark => (LATEST, false),
@@ -247,7 +249,7 @@ fn try_list_offsets(
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
             let without = || AdminError::retriable(format!("{name}-{part} has no leader"));
-            let wanted = ListOffsetsPartition::default().with_partition_index(*part).with_timestamp(mark);
+            let wanted = ListOffsetsPartition::default().with_partition_index(*part).with_timestamp(timestamp);
             by_leader.entry(leader.ok_or_else(without)?).or_default().entry(name).or_default().push(wanted);
         }
     }
@@ -259,7 +261,7 @@ fn try_list_offsets(
             .with_isolation_level(i8::from(is_committed))
             .with_topics(wanted.into_iter().map(topic).collect());
         let response =
-            send_request!(transport, RequestTarget::Broker(broker_id(m::BrokerId(leader))), ListOffsets, request)?;
+            send_request!(transport, RequestTarget::Broker(from_wire_id(m::BrokerId(leader))), ListOffsets, request)?;
         for topic in response.topics {
             for part in topic.partitions {
                 let at = TopicPartition::new(&topic.name.0, part.partition_index);
@@ -279,25 +281,26 @@ pub fn create_topic(
     name: &str,
     partitions: i32,
     replicas: i16,
-    settings: &[Setting],
+    settings: &[KeyValueArg],
     transport: &mut dyn Transport,
-) -> Result<Vec<Setting>, String> {
-    let fits = |setting: &Setting| match setting.key.as_str() {
+) -> Result<Vec<KeyValueArg>, String> {
+    let is_copied = |setting: &KeyValueArg| match setting.key.as_str() {
         // No more replicas can be in sync than exist.
-        "min.insync.replicas" => setting.value.parse::<i16>().is_ok_and(|least| least <= replicas),
+        "min.insync.replicas" => setting.value.parse::<i16>().is_ok_and(|minimal| minimal <= replicas),
         key => !EXCLUDED_CONFIGS.contains(&key),
     };
-    let (mut wanted, mut left_out): (Vec<Setting>, Vec<Setting>) = settings.iter().cloned().partition(fits);
-    let error = retry_or_message(transport, |transport| validate_create(name, &wanted, transport))?;
+    let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
+        settings.iter().cloned().partition(is_copied);
+    let error = retry_with_message(transport, |transport| validate_create(name, &wanted, transport))?;
     if error == ErrorCode::InvalidConfig {
         for setting in std::mem::take(&mut wanted) {
-            let error = retry_or_message(transport, |transport| {
+            let error = retry_with_message(transport, |transport| {
                 validate_create(name, std::slice::from_ref(&setting), transport)
             })?;
             (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted }).push(setting);
         }
     }
-    match retry_or_message(transport, |transport| {
+    match retry_with_message(transport, |transport| {
         topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
     })? {
         Reply::Done { .. } => Ok(left_out),
@@ -306,9 +309,13 @@ pub fn create_topic(
 }
 
 /// Validates a topic with these settings.
-fn validate_create(name: &str, settings: &[Setting], transport: &mut dyn Transport) -> Result<ErrorCode, AdminError> {
-    let config = |setting: &Setting| {
-        CreatableTopicConfig::default().with_name(text(&setting.key)).with_value(Some(text(&setting.value)))
+fn validate_create(
+    name: &str,
+    settings: &[KeyValueArg],
+    transport: &mut dyn Transport,
+) -> Result<ErrorCode, AdminError> {
+    let config = |setting: &KeyValueArg| {
+        CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
     };
     let topic = CreatableTopic::default()
         .with_name(topic_name(name))
@@ -356,7 +363,7 @@ fn fence_producer(
 ) -> Result<ErrorCode, AdminError> {
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
-        .with_coordinator_keys(vec![text(transactional_id)]);
+        .with_coordinator_keys(vec![str_bytes(transactional_id)]);
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("no coordinator was named"))?;
@@ -366,11 +373,12 @@ fn fence_producer(
     }
     check_error(transactional_id, found.error_code, found.error_message.as_ref())?;
     let request = InitProducerIdRequest::default()
-        .with_transactional_id(Some(TransactionalId(text(transactional_id))))
+        .with_transactional_id(Some(TransactionalId(str_bytes(transactional_id))))
         .with_transaction_timeout_ms(timeout_ms)
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
-    let response = send_request!(transport, RequestTarget::Broker(broker_id(found.node_id)), InitProducerId, request)?;
+    let response =
+        send_request!(transport, RequestTarget::Broker(from_wire_id(found.node_id)), InitProducerId, request)?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::ConcurrentTransactions => {
             Err(AdminError::retriable(format!("{transactional_id}: what was under way is being ended")))

@@ -6,8 +6,8 @@
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, format_ids, format_table, metadata, pluralize,
-    send_request, text, wire_broker_id,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_ids, format_table, pluralize,
+    send_request, str_bytes, to_wire_id,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -21,7 +21,7 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::{MetadataCache, topic_name};
-use kafkarium_command::values::{ReplicaAssignment, Setting};
+use kafkarium_command::values::{KeyValueArg, ReplicaAssignment};
 use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -34,7 +34,7 @@ pub(super) const EARLIEST: i64 = -2;
 pub(super) const LATEST: i64 = -1;
 
 pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let mut topics = metadata(None, transport)?.topics;
+    let mut topics = fetch_metadata(None, transport)?.topics;
     topics.retain(|topic| internal || !topic.is_internal);
     topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
     let rows: Vec<Vec<String>> = topics
@@ -69,8 +69,8 @@ fn replication_factor(topic: &MetadataResponseTopic) -> usize {
 }
 
 /// One topic of the metadata; an error if there is none.
-pub(super) fn find(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
-    let response = metadata(Some(name), transport)?;
+pub(super) fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
+    let response = fetch_metadata(Some(name), transport)?;
     let topic = response.topics.into_iter().next().ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
@@ -83,9 +83,9 @@ pub(super) fn find(name: &str, transport: &mut dyn Transport) -> Result<Metadata
 }
 
 pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (mut topic, only) = match (find(name, transport), name.parse::<PartitionArg>()) {
+    let (mut topic, only) = match (topic_metadata(name, transport), name.parse::<PartitionArg>()) {
         (Ok(topic), _) => (topic, None),
-        (Err(_), Ok(partition)) => (find(&partition.topic, transport)?, Some(partition.partition)),
+        (Err(_), Ok(partition)) => (topic_metadata(&partition.topic, transport)?, Some(partition.partition)),
         (Err(error), Err(_)) => return Err(error),
     };
     let name = topic_name_of(&topic);
@@ -113,7 +113,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let shown = |offset: Option<i64>| offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string());
         lines.push(format!(
             "{name}-{number} · leader {} · epoch {} · isr {} · replicas {} · offsets {} to {}",
-            format_ids(leader(partition).as_slice()),
+            format_ids(leader_as_list(partition).as_slice()),
             partition.leader_epoch,
             format_ids(&partition.isr_nodes),
             format_ids(&partition.replica_nodes),
@@ -123,7 +123,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let list = |brokers: &[WireBrokerId]| brokers.iter().map(|id| id.0).collect::<Vec<_>>();
         data.push(json!({
             "partition": number,
-            "leader": leader(partition).first().map(|id| id.0),
+            "leader": leader_as_list(partition).first().map(|id| id.0),
             "leader_epoch": partition.leader_epoch,
             "isr": list(&partition.isr_nodes),
             "replicas": list(&partition.replica_nodes),
@@ -143,7 +143,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
             Some(own) => own.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
         };
         lines.push(format!("settings: {output}"));
-        let map = |own: Vec<Setting>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
+        let map = |own: Vec<KeyValueArg>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
         data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
     }
     Ok(Reply::with_data(lines.join("\n"), data))
@@ -155,7 +155,7 @@ fn map_partitions<T>(
     transport: &mut dyn Transport,
     extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
 ) -> Result<BTreeMap<PartitionArg, T>, AdminError> {
-    let request = MetadataCache::request(Some(names), false);
+    let request = MetadataCache::build_request(Some(names), false);
     let Request::Metadata(request) = request else { return Ok(BTreeMap::new()) };
     let response = send_request!(transport, RequestTarget::Any, Metadata, request)?;
     let mut found = BTreeMap::new();
@@ -177,14 +177,14 @@ pub(super) fn replicas(
 }
 
 /// The leader of each partition of these topics.
-pub(super) fn leaders(
+pub(super) fn partition_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
-    map_partitions(names, transport, |part| leader(part).first().map(|id| BrokerId(id.0)))
+    map_partitions(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
 }
 
-fn leader(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
+fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
     Some(partition.leader_id).filter(|id| id.0 >= 0).into_iter().collect()
 }
 
@@ -193,16 +193,16 @@ pub(super) fn offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
 ) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
-    let starts = offsets(topic, EARLIEST, transport);
+    let starts = list_offsets(topic, EARLIEST, transport);
     // A leader that did not report the first offset is not asked again.
     let mut reachable = topic.clone();
     reachable.partitions.retain(|partition| starts.contains_key(&partition.partition_index));
-    let ends = offsets(&reachable, LATEST, transport);
+    let ends = list_offsets(&reachable, LATEST, transport);
     (starts, ends)
 }
 
 /// The first or the next offset of every partition whose leader answers.
-pub(super) fn offsets(
+pub(super) fn list_offsets(
     topic: &MetadataResponseTopic,
     timestamp: i64,
     transport: &mut dyn Transport,
@@ -214,12 +214,13 @@ pub(super) fn offsets(
         by_leader.entry(partition.leader_id.0).or_default().push(wanted);
     }
     let mut found = BTreeMap::new();
-    for (leader, partitions) in by_leader {
+    for (leader_as_list, partitions) in by_leader {
         let topic =
             ListOffsetsTopic::default().with_name(topic_name(&topic_name_of(topic))).with_partitions(partitions);
         let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]);
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
-        let result = transport.send_best_effort(RequestTarget::Broker(BrokerId(leader)), Request::ListOffsets(request));
+        let result =
+            transport.send_best_effort(RequestTarget::Broker(BrokerId(leader_as_list)), Request::ListOffsets(request));
         let Ok(Response::ListOffsets(response)) = result else { continue };
         let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
         found.extend(partitions.filter(|part| part.error_code == 0).map(|part| (part.partition_index, part.offset)));
@@ -232,21 +233,21 @@ pub(super) fn create(
     partitions: Option<i32>,
     replicas: Option<i16>,
     assignment: Option<&ReplicaAssignment>,
-    config: &[Setting],
+    config: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let by_hand = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(|(brokers, index)| {
-        let brokers = brokers.iter().copied().map(wire_broker_id).collect();
+    let manual = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(|(brokers, index)| {
+        let brokers = brokers.iter().copied().map(to_wire_id).collect();
         CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers)
     });
     let config = config.iter().map(|setting| {
-        CreatableTopicConfig::default().with_name(text(&setting.key)).with_value(Some(text(&setting.value)))
+        CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
     });
     let topic = CreatableTopic::default()
         .with_name(topic_name(name))
         .with_num_partitions(partitions.unwrap_or(-1))
         .with_replication_factor(replicas.unwrap_or(-1))
-        .with_assignments(by_hand.collect())
+        .with_assignments(manual.collect())
         .with_configs(config.collect());
     let request = CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, RequestTarget::Any, CreateTopics, request)?;
@@ -256,7 +257,7 @@ pub(super) fn create(
     let has_leaders =
         |topic: &MetadataResponseTopic| topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0);
     let topic = loop {
-        match find(name, transport) {
+        match topic_metadata(name, transport) {
             Ok(topic) if has_leaders(&topic) && !topic.partitions.is_empty() => break topic,
             // It exists: any error now only means that not every broker knows it yet.
             _ if transport.wait(RETRY_BACKOFF) => {}
@@ -287,7 +288,7 @@ fn create_partitions(
 pub(super) fn alter(
     name: &str,
     partitions: Option<i32>,
-    config: &[Setting],
+    config: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let mut output = Vec::new();
@@ -296,7 +297,7 @@ pub(super) fn alter(
         create_partitions(name, wanted, true, transport)?;
     }
     if !config.is_empty() {
-        super::configs::set(&ConfigEntity::Topic(name.to_owned()), config, &[], transport)?;
+        super::configs::alter_entity(&ConfigEntity::Topic(name.to_owned()), config, &[], transport)?;
         output.push(format!("{} changed", pluralize(config.len(), "setting")));
     }
     if let Some(wanted) = partitions {
@@ -317,7 +318,7 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
         }
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
-    while find(name, transport).is_ok() {
+    while topic_metadata(name, transport).is_ok() {
         if !transport.wait(RETRY_BACKOFF) {
             return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
         }

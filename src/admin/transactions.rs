@@ -7,8 +7,8 @@
 //! Not here: transactional producers.
 
 use super::{
-    AdminError, RETRY_BACKOFF, Transport, broker_id, check_error, format_table, metadata, send_request, text,
-    with_retries,
+    AdminError, RETRY_BACKOFF, Transport, check_error, fetch_metadata, format_table, from_wire_id, send_request,
+    str_bytes, with_retries,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_producers_request::TopicRequest;
@@ -26,7 +26,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 
-/// The kind of key that is a transactional id.
+/// The key type of FindCoordinator for a transactional id.
 const TRANSACTION_KEY_TYPE: i8 = 1;
 
 /// The longest line, in characters.
@@ -52,8 +52,8 @@ pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut found = Vec::new();
-    for broker in metadata(None, transport)?.brokers {
-        let to = RequestTarget::Broker(broker_id(broker.node_id));
+    for broker in fetch_metadata(None, transport)?.brokers {
+        let to = RequestTarget::Broker(from_wire_id(broker.node_id));
         let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
@@ -84,19 +84,20 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
 }
 
 fn transactional_id(name: &str) -> TransactionalId {
-    TransactionalId(text(name))
+    TransactionalId(str_bytes(name))
 }
 
 fn coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
-    let request =
-        FindCoordinatorRequest::default().with_key_type(TRANSACTION_KEY_TYPE).with_coordinator_keys(vec![text(name)]);
+    let request = FindCoordinatorRequest::default()
+        .with_key_type(TRANSACTION_KEY_TYPE)
+        .with_coordinator_keys(vec![str_bytes(name)]);
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(name, found.error_code, None)?;
-    Ok(broker_id(found.node_id))
+    Ok(from_wire_id(found.node_id))
 }
 
-fn fetch_state(
+fn describe_transaction(
     name: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
@@ -111,7 +112,7 @@ fn fetch_state(
     }
 }
 
-fn partitions_of(state: &TransactionState) -> Vec<String> {
+fn partition_names(state: &TransactionState) -> Vec<String> {
     let of = |topic: &m::describe_transactions_response::TopicData| {
         let name = topic.topic.to_string();
         topic.partitions.iter().map(move |number| format!("{name}-{number}")).collect::<Vec<_>>()
@@ -123,8 +124,8 @@ fn partitions_of(state: &TransactionState) -> Vec<String> {
 
 fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = coordinator(name, transport)?;
-    let state = fetch_state(name, coordinator, transport)?;
-    let partitions = partitions_of(&state);
+    let state = describe_transaction(name, coordinator, transport)?;
+    let partitions = partition_names(&state);
     let mut lines = vec![format!(
         "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
         state.transaction_state.as_str(),
@@ -134,7 +135,7 @@ fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminErr
     )];
     lines.push(match partitions.is_empty() {
         true => "no partitions".to_owned(),
-        false => wrap_words("partitions:", &partitions),
+        false => format_wrapped_list("partitions:", &partitions),
     });
     let data = json!({
         "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
@@ -145,16 +146,16 @@ fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminErr
     Ok(Reply::with_data(lines.join("\n"), data))
 }
 
-/// A heading and words, wrapped at 80 columns.
-fn wrap_words(heading: &str, words: &[String]) -> String {
+/// Formats a heading and a list of items, wrapped at 80 columns.
+fn format_wrapped_list(heading: &str, items: &[String]) -> String {
     let mut lines = vec![heading.to_owned()];
-    for word in words {
+    for item in items {
         let line = lines.last_mut().expect("it begins with one");
-        if line.len() + word.len() < LINE_CHARS {
+        if line.len() + item.len() < LINE_CHARS {
             line.push(' ');
-            line.push_str(word);
+            line.push_str(item);
         } else {
-            lines.push(format!("  {word}"));
+            lines.push(format!("  {item}"));
         }
     }
     lines.join("\n")
@@ -163,7 +164,7 @@ fn wrap_words(heading: &str, words: &[String]) -> String {
 /// Aborts an open transaction as a restarted producer does.
 fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = coordinator(name, transport)?;
-    let state = fetch_state(name, coordinator, transport)?;
+    let state = describe_transaction(name, coordinator, transport)?;
     if state.transaction_state.as_str() != "Ongoing" {
         let is = state.transaction_state.as_str();
         return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
@@ -176,14 +177,14 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
     loop {
         let response = send_request!(transport, RequestTarget::Broker(coordinator), InitProducerId, request.clone())?;
         match ErrorCode::from_code(response.error_code) {
-            // The abort is under way.
+            // The abort is in progress.
             ErrorCode::ConcurrentTransactions if transport.wait(RETRY_BACKOFF) => {}
             _ => {
                 check_error(name, response.error_code, None)?;
                 let text = format!("The transaction of {name} is aborted, and its producer fenced.");
                 return Ok(Reply::with_data(
                     text,
-                    json!({"transactional_id": name, "partitions": partitions_of(&state)}),
+                    json!({"transactional_id": name, "partitions": partition_names(&state)}),
                 ));
             }
         }
@@ -193,14 +194,14 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
 /// Aborts a transaction in one partition, without its coordinator.
 fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let name = partition.to_string();
-    let topics = metadata(Some(&partition.topic), transport)?.topics;
+    let topics = fetch_metadata(Some(&partition.topic), transport)?.topics;
     let found = topics.iter().flat_map(|topic| &topic.partitions);
     let found = found.into_iter().find(|found| found.partition_index == partition.partition);
     let leader = found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
     if leader.0 < 0 {
         return Err(AdminError::retriable(format!("{name} has no leader")));
     }
-    let to = RequestTarget::Broker(broker_id(leader));
+    let to = RequestTarget::Broker(from_wire_id(leader));
     let topic = TopicRequest::default()
         .with_name(topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);

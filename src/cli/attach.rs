@@ -2,14 +2,14 @@
 //!
 //! Not here: the requests to the cluster (`hosts::attached`) and the connection (`connection`).
 
-use super::buffered_output::BufferedOutput;
-use super::choose;
+use super::buffered_output::BackgroundWriter;
+use super::cluster_prompt;
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::HttpArgs;
 use super::output::{self, OutputFormat};
-use super::schemas::SchemaArgs;
+use super::schemas::RegistryUrlArgs;
 use super::signals::shutdown_flag;
 use clap::Args;
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
@@ -47,12 +47,12 @@ pub struct AttachArgs {
     #[arg(long, help_heading = "Connection")]
     operate: bool,
     #[command(flatten)]
-    looks: PollArgs,
+    looks: RequestBudgetArgs,
     /// json prints each event as a line of JSON instead of opening the console
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
     #[command(flatten)]
-    schemas: SchemaArgs,
+    schemas: RegistryUrlArgs,
     #[command(flatten)]
     http: HttpArgs,
     #[command(flatten)]
@@ -61,7 +61,7 @@ pub struct AttachArgs {
 
 /// How much may be asked of a cluster.
 #[derive(Debug, Clone, Args)]
-pub struct PollArgs {
+pub struct RequestBudgetArgs {
     /// The highest number of requests per second, on average, to observe the cluster
     #[arg(long, value_name = "N", default_value_t = 20, help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -69,7 +69,7 @@ pub struct PollArgs {
 }
 
 /// Starts to observe a cluster.
-pub fn open_attached(
+pub fn attach_cluster(
     cluster: &ConnectionArgs,
     name: Option<&str>,
     budget: u32,
@@ -78,30 +78,31 @@ pub fn open_attached(
     if may_change {
         cluster.check_writable()?;
     }
-    attach_with(cluster, cluster.connection_config()?, name, budget, may_change)
+    attach_with_config(cluster, cluster.connection_config()?, name, budget, may_change)
 }
 
 /// Starts to observe a cluster with this connection config.
-fn attach_with(
+fn attach_with_config(
     cluster: &ConnectionArgs,
-    access: ConnectionConfig,
+    config: ConnectionConfig,
     name: Option<&str>,
-    budget: u32,
+    requests_per_s: u32,
     may_change: bool,
 ) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.name()).unwrap_or_default().to_owned();
-    let options = AttachOptions { access, name, budget, may_change };
+    let options = AttachOptions { config, name, requests_per_s, may_change };
     AttachedCluster::open(options).map_err(CliError::internal)
 }
 
 impl AttachArgs {
     /// The cluster that the options name. Without any, a person at a terminal chooses one of the names.
     fn choose_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
-        let Some(usual) = self.cluster.default_servers().filter(|_| !is_line_output) else {
+        let Some(default_servers) = self.cluster.default_servers().filter(|_| !is_line_output) else {
             return Ok(self.cluster.clone());
         };
         let clusters = ClustersFile::open().map_err(CliError::config)?;
-        let chosen = choose::choose_cluster(&clusters, usual, &mut stdin().lock(), &mut escape::stderr())?;
+        let chosen =
+            cluster_prompt::choose_cluster(&clusters, default_servers, &mut stdin().lock(), &mut escape::stderr())?;
         Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_name(&name)))
     }
 
@@ -117,21 +118,21 @@ impl AttachArgs {
     /// Shows the cluster until the user quits.
     pub fn run(&self) -> CliResult {
         let is_line_output = self.console.is_plain() || self.output == OutputFormat::Json;
-        let is_ending = if is_line_output { shutdown_flag()? } else { Arc::default() };
-        let taken = self.http.bind()?;
+        let shutdown = if is_line_output { shutdown_flag()? } else { Arc::default() };
+        let listener = self.http.bind()?;
         let which = self.cluster(is_line_output)?;
         if self.operate {
             which.check_writable()?;
         }
         let may_change = self.operate || which.allows_changes()?;
-        let access = self.schemas.connection_config(&which)?;
-        let cluster = attach_with(&which, access, self.name.as_deref(), self.looks.budget, may_change)?;
-        let http = taken.map(|taken| taken.serve(cluster.api())).transpose()?;
+        let config = self.schemas.connection_config(&which)?;
+        let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
+        let http = listener.map(|listener| listener.serve(cluster.api())).transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
-            return print_events(&cluster, url, &is_ending);
+            return print_events(&cluster, url, &shutdown);
         }
         let mut backend = AttachedBackend::open(&cluster);
         if !is_line_output {
@@ -144,7 +145,7 @@ impl AttachArgs {
         if let Some(url) = url {
             output::print_notice(&format!("kafkarium: HTTP at {url}"));
         }
-        self.console.run_plain(&mut backend, &is_ending, false)
+        self.console.run_plain(&mut backend, &shutdown, false)
     }
 }
 
@@ -157,22 +158,22 @@ pub fn reply_text(reply: &Reply) -> String {
 }
 
 /// Prints the cluster's status, then each event, until the process is asked to end.
-fn print_events(cluster: &AttachedCluster, http: Option<String>, is_ending: &Arc<AtomicBool>) -> CliResult {
-    let mut outlet = BufferedOutput::open(escape::stdout(), Arc::clone(is_ending))?;
+fn print_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
+    let mut stdout = BackgroundWriter::open(escape::stdout(), Arc::clone(shutdown))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });
     if let Some(url) = http {
         first["http"] = json!(url);
     }
-    outlet.push(format!("{first}\n").as_bytes());
+    stdout.push(format!("{first}\n").as_bytes());
     let mut last = 0;
-    while !is_ending.load(Ordering::Acquire) {
+    while !shutdown.load(Ordering::Acquire) {
         let page = cluster.events_after(last, POLL_INTERVAL);
         last = page.last_id;
         for event in page.events {
             // Waits for a slow reader. Without a reader, the HTTP API continues.
-            let _ = outlet.write_all(format!("{}\n", event.json).as_bytes());
+            let _ = stdout.write_all(format!("{}\n", event.json).as_bytes());
         }
     }
     Ok(())

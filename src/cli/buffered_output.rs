@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// So much may wait to be read, bytes.
+/// The capacity of the buffer, in bytes.
 const BUFFER_MAX: usize = 1 << 20;
 /// How often a blocked writer checks whether the process is ending.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -17,8 +17,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
-struct BufferState {
-    waiting: Vec<u8>,
+struct OutputBuffer {
+    pending: Vec<u8>,
     is_writing: bool,
     /// Why nothing can be written any more.
     error: Option<io::ErrorKind>,
@@ -26,43 +26,43 @@ struct BufferState {
 }
 
 #[derive(Default)]
-struct SharedBuffer {
-    state: Mutex<BufferState>,
+struct SharedOutputBuffer {
+    state: Mutex<OutputBuffer>,
     changed: Condvar,
 }
 
-impl SharedBuffer {
-    fn lock(&self) -> MutexGuard<'_, BufferState> {
+impl SharedOutputBuffer {
+    fn lock(&self) -> MutexGuard<'_, OutputBuffer> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, state: MutexGuard<'a, BufferState>, time: Duration) -> MutexGuard<'a, BufferState> {
+    fn wait<'a>(&self, state: MutexGuard<'a, OutputBuffer>, time: Duration) -> MutexGuard<'a, OutputBuffer> {
         self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0
     }
 }
 
 /// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from ending.
-pub struct BufferedOutput {
-    shared: Arc<SharedBuffer>,
-    is_ending: Arc<AtomicBool>,
+pub struct BackgroundWriter {
+    shared: Arc<SharedOutputBuffer>,
+    shutdown: Arc<AtomicBool>,
 }
 
-impl BufferedOutput {
-    /// Writes what it is given to `out`, until `is_ending`.
+impl BackgroundWriter {
+    /// Writes what it is given to `out`, until `shutdown`.
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(out: impl Write + Send + 'static, is_ending: Arc<AtomicBool>) -> io::Result<BufferedOutput> {
-        let shared = Arc::<SharedBuffer>::default();
+    pub fn open(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundWriter> {
+        let shared = Arc::<SharedOutputBuffer>::default();
         let writing = Arc::clone(&shared);
         std::thread::Builder::new().name("output".to_owned()).spawn(move || write_loop(&writing, out))?;
-        Ok(BufferedOutput { shared, is_ending })
+        Ok(BackgroundWriter { shared, shutdown })
     }
 
     /// Whether something can be written at once. False when the pipe is closed.
     pub fn has_capacity(&self) -> bool {
         let state = self.shared.lock();
-        state.error.is_none() && state.waiting.len() < BUFFER_MAX
+        state.error.is_none() && state.pending.len() < BUFFER_MAX
     }
 
     /// Writes without waiting, whether or not there is space: for callers that have checked it, and for single
@@ -70,17 +70,17 @@ impl BufferedOutput {
     pub fn push(&self, bytes: &[u8]) {
         let mut state = self.shared.lock();
         if state.error.is_none() {
-            state.waiting.extend_from_slice(bytes);
+            state.pending.extend_from_slice(bytes);
             self.shared.changed.notify_all();
         }
     }
 }
 
-fn write_loop(shared: &SharedBuffer, mut out: impl Write) {
+fn write_loop(shared: &SharedOutputBuffer, mut out: impl Write) {
     let mut state = shared.lock();
     loop {
-        if !state.waiting.is_empty() {
-            let waiting = std::mem::take(&mut state.waiting);
+        if !state.pending.is_empty() {
+            let waiting = std::mem::take(&mut state.pending);
             state.is_writing = true;
             drop(state);
             let written = out.write_all(&waiting).and_then(|()| out.flush());
@@ -89,20 +89,20 @@ fn write_loop(shared: &SharedBuffer, mut out: impl Write) {
             state.error = written.err().map(|error| error.kind());
             shared.changed.notify_all();
         }
-        if state.error.is_some() || (state.is_closed && state.waiting.is_empty()) {
+        if state.error.is_some() || (state.is_closed && state.pending.is_empty()) {
             return;
         }
-        if state.waiting.is_empty() {
+        if state.pending.is_empty() {
             state = shared.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
     }
 }
 
-impl Write for BufferedOutput {
+impl Write for BackgroundWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut state = self.shared.lock();
-        while state.error.is_none() && state.waiting.len() >= BUFFER_MAX {
-            if self.is_ending.load(Ordering::Acquire) {
+        while state.error.is_none() && state.pending.len() >= BUFFER_MAX {
+            if self.shutdown.load(Ordering::Acquire) {
                 // A process that ends may drop this first.
                 return Ok(bytes.len());
             }
@@ -111,7 +111,7 @@ impl Write for BufferedOutput {
         if let Some(kind) = state.error {
             return Err(kind.into());
         }
-        state.waiting.extend_from_slice(bytes);
+        state.pending.extend_from_slice(bytes);
         self.shared.changed.notify_all();
         Ok(bytes.len())
     }
@@ -121,15 +121,15 @@ impl Write for BufferedOutput {
     }
 }
 
-impl Drop for BufferedOutput {
+impl Drop for BackgroundWriter {
     fn drop(&mut self) {
         let until = Instant::now() + DRAIN_TIMEOUT;
         let mut state = self.shared.lock();
         state.is_closed = true;
         self.shared.changed.notify_all();
-        while state.error.is_none() && (state.is_writing || !state.waiting.is_empty()) {
+        while state.error.is_none() && (state.is_writing || !state.pending.is_empty()) {
             let left = until.saturating_duration_since(Instant::now());
-            if left.is_zero() && self.is_ending.load(Ordering::Acquire) {
+            if left.is_zero() && self.shutdown.load(Ordering::Acquire) {
                 return;
             }
             state = self.shared.wait(state, left.max(POLL_INTERVAL));
@@ -146,14 +146,14 @@ mod tests {
     #[test]
     fn all_output_arrives() {
         let (ours, mut theirs) = UnixStream::pair().expect("a pair of sockets");
-        let mut output = BufferedOutput::open(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundWriter::open(ours, Arc::default()).expect("a thread");
         let reading = std::thread::spawn(move || {
             let mut read = Vec::new();
             theirs.read_to_end(&mut read).map(|_| read)
         });
         let line = [b'x'; 10_000];
         for _ in 0..300 {
-            output.write_all(&line).expect("room, sooner or later");
+            output.write_all(&line).expect("the reader frees capacity");
         }
         drop(output);
         assert_eq!(reading.join().expect("read").expect("to the end").len(), 3_000_000);
@@ -162,12 +162,12 @@ mod tests {
     #[test]
     fn an_ending_process_does_not_wait_for_a_reader() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
-        let is_ending = Arc::new(AtomicBool::new(false));
-        let mut output = BufferedOutput::open(ours, Arc::clone(&is_ending)).expect("a thread");
+        let shutdown = Arc::new(AtomicBool::new(false));
+        let mut output = BackgroundWriter::open(ours, Arc::clone(&shutdown)).expect("a thread");
         while output.has_capacity() {
             output.write_all(&[b'x'; 100_000]).expect("kept");
         }
-        is_ending.store(true, Ordering::Release);
+        shutdown.store(true, Ordering::Release);
         output.write_all(&[b'x'; 100_000]).expect("it goes on");
         drop(output);
         drop(theirs);
@@ -177,7 +177,7 @@ mod tests {
     fn a_closed_pipe_is_reported() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         drop(theirs);
-        let mut output = BufferedOutput::open(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundWriter::open(ours, Arc::default()).expect("a thread");
         let kind = loop {
             if let Err(error) = output.write_all(b"x") {
                 break error.kind();

@@ -1,15 +1,15 @@
 //! `kafkarium clusters …`: the names of clusters, and the test of a connection.
 //!
-//! Not here: the file (`kafkarium_net::client_config::clusters`) and the steps of a test (`kafkarium_net::probe`).
+//! Not here: the file (`kafkarium_net::client_config::clusters`) and the steps of a test (`kafkarium_net::connection_check`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::{Args, Subcommand};
-use kafkarium_command::values::Setting;
-use kafkarium_net::client_config::ConnectOptions;
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_net::client_config::ConnectOverrides;
 use kafkarium_net::client_config::clusters::{self, ClusterEntry};
-use kafkarium_net::probe::{self, ProbeResult};
+use kafkarium_net::connection_check::{self, ConnectionCheck};
 use serde_json::json;
 
 /// Arguments of `clusters`.
@@ -27,11 +27,11 @@ pub struct ClustersArgs {
 #[derive(Debug, Subcommand)]
 enum ClustersSubcommand {
     /// Add a name for a cluster
-    Add(AddArgs),
+    Add(ClusterAddArgs),
     /// List the names
     List,
     /// Test the connection, and report which step fails: name, port, TLS, login, version, rights or brokers
-    Test(TestArgs),
+    Test(ClusterTestArgs),
     /// Remove a name
     Remove {
         /// The name
@@ -40,21 +40,21 @@ enum ClustersSubcommand {
 }
 
 #[derive(Debug, Args)]
-struct AddArgs {
+struct ClusterAddArgs {
     /// The new name
     name: String,
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// A client setting, such as security.protocol=SSL; repeat the option for more
     #[arg(long, value_name = "KEY=VALUE")]
-    set: Vec<Setting>,
+    set: Vec<KeyValueArg>,
     /// Refuse every command that would change the cluster
     #[arg(long)]
     read_only: bool,
 }
 
 #[derive(Debug, Args)]
-struct TestArgs {
+struct ClusterTestArgs {
     /// The name; without it use --bootstrap-server or --command-config
     name: Option<String>,
     #[command(flatten)]
@@ -65,7 +65,7 @@ fn load_clusters() -> Result<clusters::ClustersFile, CliError> {
     clusters::ClustersFile::open().map_err(CliError::config)
 }
 
-fn save(clusters: &clusters::ClustersFile) -> CliResult {
+fn save_clusters(clusters: &clusters::ClustersFile) -> CliResult {
     clusters.save().map_err(|reason| CliError::new(ExitStatus::Io, reason))
 }
 
@@ -96,7 +96,7 @@ impl ClustersArgs {
                 if !clusters.remove(name) {
                     return Err(CliError::failed(format!("no cluster is named {name}")));
                 }
-                save(&clusters)
+                save_clusters(&clusters)
             }
         }
     }
@@ -124,39 +124,39 @@ impl ClustersArgs {
         Ok(())
     }
 
-    fn test(&self, test: &TestArgs) -> CliResult {
-        let access = match &test.name {
+    fn test(&self, test: &ClusterTestArgs) -> CliResult {
+        let config = match &test.name {
             Some(name) => test.cluster.with_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
         };
-        let findings = probe::run(&access).map_err(CliError::internal)?;
+        let checks = connection_check::run(&config).map_err(CliError::internal)?;
         let mut broker = None;
-        for finding in &findings {
+        for check in &checks {
             match self.output {
-                OutputFormat::Json => output::print_json(finding)?,
+                OutputFormat::Json => output::print_json(check)?,
                 OutputFormat::Text => {
-                    let begins = finding.broker.is_some() && finding.broker != broker;
-                    if begins && access.addresses.len() > 1 {
-                        output::print_text(finding.broker.as_deref().unwrap_or_default())?;
+                    let begins = check.broker.is_some() && check.broker != broker;
+                    if begins && config.addresses.len() > 1 {
+                        output::print_text(check.broker.as_deref().unwrap_or_default())?;
                     }
-                    broker.clone_from(&finding.broker);
-                    output::print_text(&format_finding(finding))?;
+                    broker.clone_from(&check.broker);
+                    output::print_text(&format_check(check))?;
                 }
             }
         }
-        let Some(failed) = findings.iter().find(|finding| !finding.ok) else { return Ok(()) };
-        let is_reached = findings.iter().any(|finding| finding.ok && finding.step == "login");
+        let Some(failed) = checks.iter().find(|check| !check.ok) else { return Ok(()) };
+        let is_reached = checks.iter().any(|check| check.ok && check.step == "login");
         let exit = if is_reached || failed.step == "login" { ExitStatus::Failed } else { ExitStatus::Unreachable };
         Err(CliError::new(exit, format!("{} fails", failed.step)))
     }
 }
 
-fn format_finding(finding: &ProbeResult) -> String {
-    format!("{:7}  {:6}  {}", finding.step, if finding.ok { "ok" } else { "FAILS" }, finding.text)
+fn format_check(check: &ConnectionCheck) -> String {
+    format!("{:7}  {:6}  {}", check.step, if check.ok { "ok" } else { "FAILS" }, check.text)
 }
 
-/// A value that means the same in any folder: the path of a file is kept whole.
-fn absolute_value(key: &str, value: &str) -> String {
+/// Makes a value that names a file an absolute path, so that it works from any folder.
+fn absolutize_path(key: &str, value: &str) -> String {
     let names_file = key == "config" || key.ends_with(".location") || key.ends_with(".file");
     // librdkafka's word for the system's own authorities.
     let is_keyword = value.is_empty() || value == "probe";
@@ -166,7 +166,7 @@ fn absolute_value(key: &str, value: &str) -> String {
     std::path::absolute(value).map_or_else(|_| value.to_owned(), |path| path.display().to_string())
 }
 
-impl AddArgs {
+impl ClusterAddArgs {
     fn run(&self) -> CliResult {
         let mut clusters = load_clusters()?;
         let mut pairs: Vec<(String, String)> = Vec::new();
@@ -182,17 +182,18 @@ impl AddArgs {
         if self.cluster.is_insecure() {
             pairs.push(("enable.ssl.certificate.verification".to_owned(), "false".to_owned()));
         }
-        pairs
-            .extend(self.set.iter().map(|setting| (setting.key.clone(), absolute_value(&setting.key, &setting.value))));
+        pairs.extend(
+            self.set.iter().map(|setting| (setting.key.clone(), absolutize_path(&setting.key, &setting.value))),
+        );
         if pairs.is_empty() {
             return Err(CliError::usage("the address is missing: use -b HOST:PORT or --command-config FILE"));
         }
         clusters.add(&self.name, &pairs, self.read_only.then_some(true)).map_err(CliError::usage)?;
         let settings = clusters.settings(&self.name).map_err(CliError::usage)?;
-        save(&clusters)?;
+        save_clusters(&clusters)?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         // A variable may be set later, and a file written: the entry stays.
-        if let Err(reason) = settings.connection_config(ConnectOptions::default()) {
+        if let Err(reason) = settings.connection_config(ConnectOverrides::default()) {
             output::print_notice(&format!("It is added, but cannot be used yet. {reason}"));
         }
         Ok(())

@@ -9,13 +9,13 @@ use super::output::{self, OutputFormat};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
+use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::{self, Reassigner, ReassignmentOutcome};
-use kafkarium_admin::rights::AccessRight;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::{Command, Reply};
 use kafkarium_net::client_config::clusters::ClustersFile;
-use kafkarium_net::client_config::{ClientProperties, ConnectOptions};
+use kafkarium_net::client_config::{ClientProperties, ConnectOverrides};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
@@ -63,7 +63,7 @@ pub struct ConnectionArgs {
 /// The result of the options and of their files.
 #[derive(Debug, Clone)]
 struct ResolvedConnection {
-    access: ConnectionConfig,
+    config: ConnectionConfig,
     /// Its entry in clusters.toml allows changes.
     allows_changes: bool,
 }
@@ -95,7 +95,7 @@ impl Args for ConnectionArgs {
 }
 
 impl ConnectionArgs {
-    /// The cluster that a word names, with a configuration if there is one: `HOST:PORT`, several with commas between, or a name in clusters.toml.
+    /// The cluster that an argument names, with a configuration if there is one: `HOST:PORT`, several with commas between, or a name in clusters.toml.
     ///
     /// # Errors
     /// If it is a name and has a configuration as well.
@@ -127,7 +127,7 @@ impl ConnectionArgs {
         self.is_default.then_some(self.options.servers.as_str())
     }
 
-    /// Its name in clusters.toml, if it was meant by that.
+    /// Its name in clusters.toml, if it was selected by name.
     pub fn name(&self) -> Option<&str> {
         self.options.cluster.as_deref()
     }
@@ -171,7 +171,7 @@ impl ConnectionArgs {
 
     /// How to connect. Warnings are printed to standard error, once.
     pub fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
-        Ok(self.resolved()?.access.clone())
+        Ok(self.resolved()?.config.clone())
     }
 
     fn resolved(&self) -> Result<&ResolvedConnection, CliError> {
@@ -188,24 +188,24 @@ impl ConnectionArgs {
                 return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
             }
             (None, Some(path)) => (ClientProperties::read(path).map_err(CliError::config)?, ExitStatus::Config),
-            (None, None) => (ClientProperties::none(), ExitStatus::Usage),
+            (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
-        let overrides = ConnectOptions {
+        let overrides = ConnectOverrides {
             servers: self.explicit_servers(),
             fallback_servers: Some(servers),
             client_id: CLIENT_ID,
             is_insecure: *insecure,
         };
-        let access = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
+        let config = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
-        if access.is_insecure() {
+        if config.is_insecure() {
             output::print_notice(
                 "insecure: the cluster's certificate is not checked, so others on the network can read and change the traffic",
             );
         }
         Ok(self
             .resolved
-            .get_or_init(|| ResolvedConnection { access, allows_changes: settings.is_read_only == Some(false) }))
+            .get_or_init(|| ResolvedConnection { config, allows_changes: settings.is_read_only == Some(false) }))
     }
 
     /// A transport to the cluster. Nothing is sent yet.
@@ -220,10 +220,10 @@ impl ConnectionArgs {
 
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
     pub fn connect(&self) -> Result<TcpTransport, CliError> {
-        let mut remote = self.transport()?;
-        let response = remote.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false));
-        response.map_err(|reason| self.unreachable_error(&remote, &reason.message))?;
-        Ok(remote)
+        let mut transport = self.transport()?;
+        let response = transport.send(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false));
+        response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
+        Ok(transport)
     }
 
     /// Executes a command of the language on the cluster, and waits for the moves that it has started.
@@ -231,31 +231,31 @@ impl ConnectionArgs {
         if !command.is_query() {
             self.check_writable()?;
         }
-        let mut remote = self.connect()?;
-        let (reply, rest) = match reassignment::start(command, &mut remote) {
+        let mut transport = self.connect()?;
+        let (reply, rest) = match reassignment::start(command, &mut transport) {
             Some(started) => started,
-            None => (kafkarium_admin::run(command, &mut remote).expect("a command for any cluster"), None),
+            None => (kafkarium_admin::run(command, &mut transport).expect("a command for any cluster"), None),
         };
         let failure = match reply {
             Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
             Reply::Failed { reason, exit_code, .. } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
         };
-        let Some(mover) = rest else {
+        let Some(reassigner) = rest else {
             if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
-                reassignment::stale_throttles_note(&mut remote).iter().for_each(|left| output::print_notice(left));
+                reassignment::stale_throttles_note(&mut transport).iter().for_each(|left| output::print_notice(left));
             }
             return failure.map_or(Ok(()), Err);
         };
         // Some partitions move all the same.
         failure.iter().for_each(|failure| output::print_notice(&failure.reason));
-        await_moves(mover, &mut remote)?;
-        failure.map_or(Ok(()), |failure| Err(CliError::new(failure.exit, "")))
+        await_reassignment(reassigner, &mut transport)?;
+        failure.map_or(Ok(()), |failure| Err(CliError::new(failure.status, "")))
     }
 
-    /// A client's failure, with the right that is missing by its name if it is one.
-    pub fn explain_missing_acl(&self, failure: CliError, of_topic: AccessRight, group: Option<&str>) -> CliError {
+    /// Adds the missing ACL to an authorization error of a client.
+    pub fn explain_missing_acl(&self, failure: CliError, topic_acl: RequiredAcl, group: Option<&str>) -> CliError {
         match self.connection_config() {
-            Ok(access) => CliError { reason: access.explain_denial(failure.reason, of_topic, group), ..failure },
+            Ok(config) => CliError { reason: config.explain_denial(failure.reason, topic_acl, group), ..failure },
             Err(_) => failure,
         }
     }
@@ -263,12 +263,12 @@ impl ConnectionArgs {
     /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
     /// so.
     pub fn ensure_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
-        let mut remote = self.transport()?;
+        let mut transport = self.transport()?;
         loop {
-            let request = MetadataCache::request(Some(&[topic.to_owned()]), create);
-            let response = remote
+            let request = MetadataCache::build_request(Some(&[topic.to_owned()]), create);
+            let response = transport
                 .send(RequestTarget::Any, request)
-                .map_err(|reason| self.unreachable_error(&remote, &reason.message))?;
+                .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
             let Response::Metadata(response) = response else {
                 return Err(CliError::failed("the answer to Metadata is of another kind"));
             };
@@ -276,7 +276,7 @@ impl ConnectionArgs {
             match ErrorCode::from_code(error) {
                 ErrorCode::None | ErrorCode::LeaderNotAvailable => return Ok(()),
                 // The topic is being created: this error means that it is not known yet.
-                ErrorCode::UnknownTopicOrPartition if create && remote.wait(Duration::from_millis(50)) => {}
+                ErrorCode::UnknownTopicOrPartition if create && transport.wait(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
                     return Err(CliError::failed(format!("there is no topic {topic}")));
                 }
@@ -285,18 +285,18 @@ impl ConnectionArgs {
         }
     }
 
-    /// Fails unless the cluster knows a request that changes nothing.
+    /// Fails unless the cluster supports this read-only request.
     pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
         let response = self.transport()?.send(RequestTarget::Any, request);
         response.map(drop).map_err(CliError::failed)
     }
 
     /// The failure to reach it.
-    fn unreachable_error(&self, remote: &TcpTransport, reason: &str) -> CliError {
-        if remote.is_auth_failed() {
+    fn unreachable_error(&self, transport: &TcpTransport, reason: &str) -> CliError {
+        if transport.is_auth_failed() {
             return CliError::failed(reason);
         }
-        let servers = self.resolved.get().map(|resolved| resolved.access.bootstrap_servers()).unwrap_or_default();
+        let servers = self.resolved.get().map(|resolved| resolved.config.bootstrap_servers()).unwrap_or_default();
         CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))
     }
 }
@@ -304,30 +304,30 @@ impl ConnectionArgs {
 /// Waits until all moves have ended, and prints the progress to standard error.
 ///
 /// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
-fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) -> CliResult {
+fn await_reassignment(mut reassigner: Reassigner, transport: &mut dyn Transport) -> CliResult {
     let mut reported = None;
     let mut polls = 0_u32;
     loop {
-        let progress = mover.progress();
-        if !mover.is_watching() && reported != Some(progress) {
+        let progress = reassigner.progress();
+        if !reassigner.is_watch_only() && reported != Some(progress) {
             reported = Some(progress);
             output::print_notice(&progress.to_string());
         }
-        if let [first, ..] = mover.still_throttled_brokers() {
+        if let [first, ..] = reassigner.still_throttled_brokers() {
             output::print_notice(&format!(
                 "broker {first} is down and keeps its throttle: `reassign list` removes it later"
             ));
         }
-        if mover.removed_stale_throttles() {
+        if reassigner.removed_stale_throttles() {
             output::print_notice("an earlier move had left its throttles: they are removed");
         }
-        match &mover.outcome {
+        match &reassigner.outcome {
             Some(ReassignmentOutcome::Done) => return Ok(()),
             Some(ReassignmentOutcome::Cancelled) => {
                 return Err(CliError::failed("the moves were called off"));
             }
             Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
-            None if mover.waits_for_others() => {
+            None if reassigner.waits_for_others() => {
                 output::print_notice(
                     "others move partitions still: `reassign list` removes throttles once they have ended",
                 );
@@ -336,10 +336,10 @@ fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) -> CliResul
             None => {}
         }
         // Most often there is nothing to tidy up after moves that were called off.
-        if !mover.is_watching() || polls > 0 {
+        if !reassigner.is_watch_only() || polls > 0 {
             std::thread::sleep(POLL_INTERVAL);
         }
         polls += 1;
-        mover = mover.poll(transport);
+        reassigner = reassigner.poll(transport);
     }
 }

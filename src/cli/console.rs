@@ -1,10 +1,10 @@
 //! The options of every command that opens the console: theme, characters, animations, mouse.
 
-use super::buffered_output::BufferedOutput;
+use super::buffered_output::BackgroundWriter;
 use super::exit::{CliError, CliResult};
-use super::input::DecodingReader;
+use super::input::BomDecodingReader;
 use clap::Args;
-use kafkarium_cluster::player::with_outputs;
+use kafkarium_cluster::player::fill_in_outputs;
 use kafkarium_observer::view::ConsoleBackend;
 use kafkarium_text::escape;
 use kafkarium_tui::terminal::run::ConsoleOptions;
@@ -49,7 +49,7 @@ impl ConsoleArgs {
             reduced_motion: self.reduced_motion,
             record: self.record.clone(),
             lessons_file: scores::file_path(),
-            replay: with_outputs,
+            replay: fill_in_outputs,
             ..ConsoleOptions::default()
         }
     }
@@ -59,27 +59,27 @@ impl ConsoleArgs {
         self.plain || !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal()
     }
 
-    /// The console as lines, until there is nothing more to read or the process is asked to end. Without any input it watches on, unless the
+    /// The console as lines, until there is nothing more to read or the process is asked to end. Without any input it keeps printing events, unless the
     /// world `is_paused`.
     ///
     /// # Errors
-    /// Also if a command failed that nobody typed: a script has to know.
+    /// Also if a command from a script failed, so that the exit code shows it.
     pub fn run_plain(
         &self,
         backend: &mut impl ConsoleBackend,
-        is_ending: &Arc<AtomicBool>,
+        shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
         let (out, record) =
-            (BufWriter::new(BufferedOutput::open(escape::stdout(), Arc::clone(is_ending))?), self.record.as_deref());
+            (BufWriter::new(BackgroundWriter::open(escape::stdout(), Arc::clone(shutdown))?), self.record.as_deref());
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();
         let ended = if is_in_background() {
-            session::run(backend, first, out, record, with_outputs, is_ending, is_interactive)
+            session::run(backend, first, out, record, fill_in_outputs, shutdown, is_interactive)
         } else {
-            let lines = first.chain(BufReader::new(DecodingReader::new(std::io::stdin())));
-            session::run(backend, lines, out, record, with_outputs, is_ending, is_interactive)
+            let lines = first.chain(BufReader::new(BomDecodingReader::new(std::io::stdin())));
+            session::run(backend, lines, out, record, fill_in_outputs, shutdown, is_interactive)
         };
         let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.

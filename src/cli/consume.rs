@@ -12,17 +12,17 @@ use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{ProgressTimer, StallDetector, TERMINAL_INTERVAL, format_rate};
 use super::records::{RecordField, to_json, to_text};
-use super::schemas::SchemaArgs;
+use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
-use kafkarium_admin::rights::AccessRight;
+use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_client::member::MemberEvent;
+use kafkarium_client::member::MembershipEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{StartPosition, unescape};
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupOptions, GroupProtocol};
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
+use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_text::escape;
@@ -46,7 +46,7 @@ pub struct ConsumeArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
-    schemas: SchemaArgs,
+    schemas: RegistryUrlArgs,
     /// The parts to print before the value, separated by commas
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
     with: Vec<RecordField>,
@@ -59,7 +59,7 @@ pub struct ConsumeArgs {
 }
 
 /// The start position of a consumer.
-pub fn start_position(from: StartPosition) -> StartOffset {
+pub fn to_start_offset(from: StartPosition) -> StartOffset {
     match from {
         StartPosition::Earliest => StartOffset::Earliest,
         StartPosition::Latest => StartOffset::Latest,
@@ -73,11 +73,11 @@ pub fn start_position(from: StartPosition) -> StartOffset {
 }
 
 impl ConsumeArgs {
-    /// Reads until the end, as many as were wanted, or until it is interrupted.
+    /// Reads records until the end, the limit, or an interrupt.
     pub fn run(&self) -> CliResult {
         let ConsumeOptions { topic, membership, .. } = &self.wanted;
         let explained = |failure| {
-            self.cluster.explain_missing_acl(failure, AccessRight::to_read(topic), membership.group.as_deref())
+            self.cluster.explain_missing_acl(failure, RequiredAcl::topic_read(topic), membership.group.as_deref())
         };
         self.read_all().map_err(explained)
     }
@@ -89,7 +89,7 @@ impl ConsumeArgs {
             self.cluster.check_writable()?;
         }
         self.cluster.ensure_topic(&self.wanted.topic, false)?;
-        let GroupOptions { group, protocol, .. } = &self.wanted.membership;
+        let GroupMemberOptions { group, protocol, .. } = &self.wanted.membership;
         match protocol {
             GroupProtocol::Consumer if group.is_some() => {
                 self.cluster
@@ -106,22 +106,20 @@ impl ConsumeArgs {
 
     async fn read(&self) -> CliResult {
         let options = ConsumerOptions {
-            start: start_position(self.wanted.from),
+            start: to_start_offset(self.wanted.from),
             partitions: self.wanted.partition.clone(),
             read_committed: self.wanted.read_committed,
             rack: self.wanted.rack.clone(),
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..ConsumerOptions::default()
         };
-        let mut driver = ClientDriver::open(
-            AnyConsumer::new(&self.wanted, options, new_member_id),
-            self.cluster.connection_config()?,
-        );
+        let mut driver =
+            TcpDriver::open(AnyConsumer::new(&self.wanted, options, new_member_id), self.cluster.connection_config()?);
         let schemas = self.schemas.schema_cache(&self.cluster)?;
         let mut out = BufWriter::with_capacity(1 << 16, escape::stdout());
         let mut read = 0;
         let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
-        self.leave(&mut driver).await;
+        self.leave_group(&mut driver).await;
         if io::stderr().is_terminal() {
             output::print_notice(&format!("{read} records of {}", self.wanted.topic));
         }
@@ -129,7 +127,7 @@ impl ConsumeArgs {
     }
 
     /// Commits and leaves the group, unless an interrupt cancels this.
-    async fn leave(&self, driver: &mut ClientDriver<AnyConsumer>) {
+    async fn leave_group(&self, driver: &mut TcpDriver<AnyConsumer>) {
         let now_ms = driver.now_ms();
         driver.client.leave(now_ms);
         let interrupted = tokio::signal::ctrl_c();
@@ -151,7 +149,7 @@ impl ConsumeArgs {
 
     async fn read_loop(
         &self,
-        driver: &mut ClientDriver<AnyConsumer>,
+        driver: &mut TcpDriver<AnyConsumer>,
         schemas: Option<&SchemaCache>,
         out: &mut impl Write,
         read: &mut usize,
@@ -210,21 +208,21 @@ impl ConsumeArgs {
     }
 
     /// Prints the events of the group to standard error.
-    fn print_group_events(&self, events: Vec<MemberEvent>) {
+    fn print_group_events(&self, events: Vec<MembershipEvent>) {
         let group = self.wanted.membership.group.as_deref().unwrap_or_default();
         for event in events {
             let sentence = match event {
-                MemberEvent::Joined { generation, partitions } => {
+                MembershipEvent::Joined { generation, partitions } => {
                     format!(
                         "{group}: generation {generation}, {partitions} partitions of {} are assigned",
                         self.wanted.topic
                     )
                 }
-                MemberEvent::Lost(partitions) => {
+                MembershipEvent::Lost(partitions) => {
                     format!("{group}: the group removed this member; it has lost {} partitions", partitions.len())
                 }
-                MemberEvent::Warning(reason) => format!("{group}: {reason}"),
-                MemberEvent::Assigned(_) | MemberEvent::Revoked(_) => continue,
+                MembershipEvent::Warning(reason) => format!("{group}: {reason}"),
+                MembershipEvent::Assigned(_) | MembershipEvent::Revoked(_) => continue,
             };
             if io::stderr().is_terminal() {
                 output::print_notice(&sentence);

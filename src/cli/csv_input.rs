@@ -8,12 +8,12 @@
 //!
 //! Not here: rows and cells (`kafkarium_text`).
 
-use super::records::{RecordParser, parse_header_cell};
+use super::records::{InputRecordParser, parse_header_cell};
 use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::decimal::Decimal;
 use kafkarium_command::values::parse_timestamp;
-use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators, column_name};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, column_name};
 use std::io::Read;
 
 /// Numbers of so many digits are taken for seconds: as milliseconds they lie in the first months of 1970.
@@ -21,7 +21,7 @@ const SECONDS_DIGITS: usize = 10;
 
 /// What a column holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum CsvColumn {
+enum CsvColumnRole {
     Key,
     Value,
     Headers,
@@ -36,22 +36,22 @@ enum CsvColumn {
 /// The columns, and the line that names them.
 struct CsvHeader {
     line: u64,
-    columns: Vec<CsvColumn>,
+    columns: Vec<CsvColumnRole>,
 }
 
-/// Reads every row and hands its record on, for as long as it is wanted.
+/// Passes the record of each row to `on_record`, until that returns false.
 ///
 /// # Errors
 /// At the first row that is no record, with its place.
 pub fn read_records(
     input: impl Read,
-    parser: &RecordParser,
+    parser: &InputRecordParser,
     now_ms: impl Fn() -> i64,
-    mut take: impl FnMut(ProducerRecord) -> bool,
+    mut on_record: impl FnMut(ProducerRecord) -> bool,
 ) -> Result<(), String> {
-    let mut rows = CsvRows::open(input, parser.separator, MixedSeparators::Reject)?;
+    let mut rows = CsvRowReader::open(input, parser.separator, MixedSeparatorPolicy::Reject)?;
     let (mut row, mut header, mut number) = (ByteRecord::new(), None, 0);
-    while let Some(line) = rows.next(&mut row)? {
+    while let Some(line) = rows.read_row(&mut row)? {
         let with_line = |reason| format!("line {line}{reason}");
         let Some(header) = &header else {
             let columns = parse_header(&row, parser.is_object).map_err(with_line)?;
@@ -63,7 +63,7 @@ pub fn read_records(
         }
         let record = parse_row(&row, header, parser, number, now_ms()).map_err(with_line)?;
         number += 1;
-        if !take(record) {
+        if !on_record(record) {
             return Ok(());
         }
     }
@@ -75,29 +75,32 @@ fn column_error(index: usize, reason: impl std::fmt::Display) -> String {
     format!(", column {}: {reason}", index + 1)
 }
 
-fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumn>, String> {
-    let mut columns: Vec<CsvColumn> = Vec::with_capacity(row.len());
+fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>, String> {
+    let mut columns: Vec<CsvColumnRole> = Vec::with_capacity(row.len());
     for (index, cell) in row.iter().enumerate() {
         let name = column_name(cell).map_err(|reason| column_error(index, reason))?;
         let found = match name.to_lowercase().as_str() {
-            "" => CsvColumn::Unnamed,
-            "key" => CsvColumn::Key,
-            "value" if !is_object => CsvColumn::Value,
-            "headers" => CsvColumn::Headers,
-            "partition" => CsvColumn::Partition,
-            "timestamp" => CsvColumn::Timestamp,
-            _ => CsvColumn::Field(name.to_owned()),
+            "" => CsvColumnRole::Unnamed,
+            "key" => CsvColumnRole::Key,
+            "value" if !is_object => CsvColumnRole::Value,
+            "headers" => CsvColumnRole::Headers,
+            "partition" => CsvColumnRole::Partition,
+            "timestamp" => CsvColumnRole::Timestamp,
+            _ => CsvColumnRole::Field(name.to_owned()),
         };
-        if let Some(same) = columns.iter().position(|before| *before == found).filter(|_| found != CsvColumn::Unnamed) {
+        if let Some(same) =
+            columns.iter().position(|before| *before == found).filter(|_| found != CsvColumnRole::Unnamed)
+        {
             return Err(column_error(index, format!("`{name}` is the name of column {} too", same + 1)));
         }
         columns.push(found);
     }
     let fields: Vec<&str> = columns
         .iter()
-        .filter_map(|column| if let CsvColumn::Field(name) = column { Some(name.as_str()) } else { None })
+        .filter_map(|column| if let CsvColumnRole::Field(name) = column { Some(name.as_str()) } else { None })
         .collect();
-    if let (Some(index), [first, ..]) = (columns.iter().position(|column| *column == CsvColumn::Value), &fields[..]) {
+    if let (Some(index), [first, ..]) = (columns.iter().position(|column| *column == CsvColumnRole::Value), &fields[..])
+    {
         let reason = format!(
             "`value` is all of a record's value, and `{first}` would have no place beside it: with --object both are fields of the value"
         );
@@ -109,7 +112,7 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumn>, Str
 fn parse_row(
     row: &ByteRecord,
     header: &CsvHeader,
-    parser: &RecordParser,
+    parser: &InputRecordParser,
     number: u64,
     now_ms: i64,
 ) -> Result<ProducerRecord, String> {
@@ -120,20 +123,20 @@ fn parse_row(
         let cell = row.get(index).unwrap_or_default();
         let of_column = |reason| column_error(index, reason);
         let text = || kafkarium_text::as_utf8(cell).map_err(of_column);
-        match header.columns.get(index).unwrap_or(&CsvColumn::Unnamed) {
-            CsvColumn::Value => record.value = parser.unless_null(cell),
-            CsvColumn::Field(name) => {
+        match header.columns.get(index).unwrap_or(&CsvColumnRole::Unnamed) {
+            CsvColumnRole::Value => record.value = parser.nullable_bytes(cell),
+            CsvColumnRole::Field(name) => {
                 object.push(if object.is_empty() { '{' } else { ',' });
-                object.push_str(&quoted(name));
+                object.push_str(&json_string(name));
                 object.push(':');
                 object.push_str(&cell_to_json(text()?, parser.null.as_deref()));
             }
             _ if cell.is_empty() => {}
-            CsvColumn::Key => record.key = parser.unless_null(cell),
-            CsvColumn::Headers => record.headers.extend(parse_header_cell(text()?).map_err(of_column)?),
-            CsvColumn::Partition => record.partition = Some(parse_partition(text()?).map_err(of_column)?),
-            CsvColumn::Timestamp => record.timestamp_ms = parse_timestamp_cell(text()?).map_err(of_column)?,
-            CsvColumn::Unnamed => {
+            CsvColumnRole::Key => record.key = parser.nullable_bytes(cell),
+            CsvColumnRole::Headers => record.headers.extend(parse_header_cell(text()?).map_err(of_column)?),
+            CsvColumnRole::Partition => record.partition = Some(parse_partition(text()?).map_err(of_column)?),
+            CsvColumnRole::Timestamp => record.timestamp_ms = parse_timestamp_cell(text()?).map_err(of_column)?,
+            CsvColumnRole::Unnamed => {
                 let (cell, line) = (String::from_utf8_lossy(cell), header.line);
                 return Err(of_column(format!("`{cell}` has no column name in the header, line {line}")));
             }
@@ -148,7 +151,7 @@ fn parse_row(
     Ok(record)
 }
 
-fn quoted(text: &str) -> String {
+fn json_string(text: &str) -> String {
     serde_json::to_string(text).expect("text is always JSON")
 }
 
@@ -160,7 +163,7 @@ fn cell_to_json(cell: &str, null: Option<&str>) -> String {
         // Spreadsheets write them in capitals.
         "true" | "false" | "TRUE" | "FALSE" => cell.to_lowercase(),
         _ if Decimal::parse(cell).is_some() => cell.to_owned(),
-        _ => quoted(cell),
+        _ => json_string(cell),
     }
 }
 
@@ -185,7 +188,7 @@ mod tests {
     /// Key and value of each record, as text.
     type KeyValues = Vec<(Option<String>, Option<String>)>;
 
-    fn records_of(table: &str, parser: &RecordParser) -> Result<Vec<ProducerRecord>, String> {
+    fn records_of(table: &str, parser: &InputRecordParser) -> Result<Vec<ProducerRecord>, String> {
         let mut records = Vec::new();
         read_records(
             table.as_bytes(),
@@ -199,14 +202,14 @@ mod tests {
         Ok(records)
     }
 
-    fn key_values_with(table: &str, parser: &RecordParser) -> Result<KeyValues, String> {
+    fn key_values_with(table: &str, parser: &InputRecordParser) -> Result<KeyValues, String> {
         let text = |bytes: Option<Bytes>| bytes.map(|bytes| String::from_utf8(bytes.to_vec()).expect("text"));
         let pair = |record: ProducerRecord| (text(record.key), text(record.value));
         Ok(records_of(table, parser)?.into_iter().map(pair).collect())
     }
 
     fn key_values(table: &str) -> Result<KeyValues, String> {
-        key_values_with(table, &RecordParser::default())
+        key_values_with(table, &InputRecordParser::default())
     }
 
     fn some(key: &str, value: &str) -> (Option<String>, Option<String>) {
@@ -237,7 +240,7 @@ mod tests {
             r#"{"id":12345678901234567890123,"name":"Zoë \"Z\"","price":1.10,"zip":"007","sold":true,"note":null}"#;
         let second = r#"{"id":1e2,"name":-3,"price":"1,5","zip":".5","sold":false,"note":0}"#;
         assert_eq!(key_values(table), Ok(vec![some("k", value), (None, Some(second.to_owned()))]));
-        let parser = RecordParser { is_object: true, ..RecordParser::default() };
+        let parser = InputRecordParser { is_object: true, ..InputRecordParser::default() };
         let measured = key_values_with("sensor,value\na,1.50\n", &parser);
         assert_eq!(measured, Ok(vec![(None, Some(r#"{"sensor":"a","value":1.50}"#.to_owned()))]));
     }
@@ -245,14 +248,18 @@ mod tests {
     #[test]
     fn a_row_sets_partition_timestamp_and_headers() {
         let table = "value;headers;partition;timestamp\na;x=1,y=;2;1604188800000\nb;\"{\"\"z\"\":[1, 2]}\";;2020-11-01 02:00:00+02:00\nc;;;\n";
-        let records =
-            records_of(table, &RecordParser { partition: Some(7), ..RecordParser::default() }).expect("records");
+        let records = records_of(table, &InputRecordParser { partition: Some(7), ..InputRecordParser::default() })
+            .expect("records");
         let with_line: Vec<_> = records.iter().map(|record| (record.partition, record.timestamp_ms)).collect();
         assert_eq!(with_line, [(Some(2), 1_604_188_800_000), (Some(7), 1_604_188_800_000), (Some(7), 5)]);
         let header = |name: &str, value: &str| (name.to_owned(), Some(Bytes::from(value.to_owned())));
         assert_eq!(records[0].headers, [header("x", "1"), header("y", "")]);
         assert_eq!(records[1].headers, [header("z", "[1, 2]")]);
-        let null = RecordParser { null: Some(String::new()), key: Some("k%n".to_owned()), ..RecordParser::default() };
+        let null = InputRecordParser {
+            null: Some(String::new()),
+            key: Some("k%n".to_owned()),
+            ..InputRecordParser::default()
+        };
         assert_eq!(
             key_values_with("key,value\na,\n,b\n", &null),
             Ok(vec![(Some("a".to_owned()), None), some("k1", "b")])
@@ -282,7 +289,8 @@ mod tests {
         }
         let mut latin = b"key,name\n1,caf".to_vec();
         latin.push(0xE9);
-        let refused = read_records(latin.as_slice(), &RecordParser::default(), || 5, |_| true).expect_err("Latin-1");
+        let refused =
+            read_records(latin.as_slice(), &InputRecordParser::default(), || 5, |_| true).expect_err("Latin-1");
         assert_eq!(refused, "line 2, column 2: it is not UTF-8 text: save it as UTF-8");
     }
 }

@@ -8,9 +8,9 @@
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::Args;
-use kafkarium_cluster::control_socket::ControlClient;
+use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_cluster::data_dir;
-use kafkarium_command::{Command, ConsoleCommand, JsonReply, Reply};
+use kafkarium_command::{Command, CommandReplyJson, ConsoleCommand, Reply};
 use kafkarium_observer::observation::file;
 use serde_json::json;
 use std::io;
@@ -43,13 +43,13 @@ impl CtlArgs {
         if self.command.is_console_local() {
             return Err(CliError::new(ExitStatus::Unavailable, self.command.console_only_error()));
         }
-        let response = self.connect()?.run(&self.command.to_string());
+        let response = self.connect()?.execute(&self.command.to_string());
         self.print_response(&response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))?)
     }
 
-    fn connect(&self) -> Result<ControlClient, CliError> {
+    fn connect(&self) -> Result<ControlSocketClient, CliError> {
         let path = self.socket_path()?;
-        ControlClient::connect(&path).map_err(|error| match error.kind() {
+        ControlSocketClient::connect(&path).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
                 CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", path.display()))
             }
@@ -57,7 +57,7 @@ impl CtlArgs {
         })
     }
 
-    /// Asks for what the cluster saw, and writes it here.
+    /// Fetches the cluster's recording, and writes it to a file.
     fn save_recording(&self, path: &Path) -> CliResult {
         let response = self.connect()?.recording(&self.command.to_string());
         let recording = match response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))? {
@@ -66,10 +66,12 @@ impl CtlArgs {
         };
         let saved = file::write_new_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
-        self.print_response(&JsonReply::from(saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data))))
+        self.print_response(&CommandReplyJson::from(
+            saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data)),
+        ))
     }
 
-    fn print_response(&self, response: &JsonReply) -> CliResult {
+    fn print_response(&self, response: &CommandReplyJson) -> CliResult {
         match self.output {
             OutputFormat::Json => output::print_json(response)?,
             OutputFormat::Text if response.ok => output::print_text(&response.text)?,

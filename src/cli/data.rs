@@ -10,24 +10,24 @@ use super::{input, output};
 use bytesize::ByteSize;
 use clap::{Args, Subcommand};
 use kafkarium_cluster::data_dir::{self, DataDir, DataDirError};
-use kafkarium_cluster::options::DataLocation;
+use kafkarium_cluster::options::DataDirLocation;
 use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `data`.
 #[derive(Debug, Args)]
-pub struct DataArgs {
+pub struct DataDirArgs {
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true)]
     data: Option<PathBuf>,
     /// What to do.
     #[command(subcommand)]
-    verb: DataSubcommand,
+    verb: DataDirSubcommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum DataSubcommand {
+enum DataDirSubcommand {
     /// Print the path of the data folder
     Path,
     /// Return the space of deleted records to the file system
@@ -44,14 +44,16 @@ impl From<DataDirError> for CliError {
     fn from(error: DataDirError) -> CliError {
         let exit = match error {
             DataDirError::InUse { .. } => ExitStatus::DataInUse,
-            DataDirError::NotOurs { .. } | DataDirError::Newer { .. } | DataDirError::NoHome => ExitStatus::Config,
+            DataDirError::ForeignFiles { .. } | DataDirError::NewerFormat { .. } | DataDirError::NoHome => {
+                ExitStatus::Config
+            }
             DataDirError::Io { .. } => ExitStatus::Io,
         };
         CliError::new(exit, error.to_string())
     }
 }
 
-impl DataArgs {
+impl DataDirArgs {
     /// Runs the subcommand.
     pub fn run(&self) -> CliResult {
         let folder = match &self.data {
@@ -59,14 +61,14 @@ impl DataArgs {
             None => data_dir::default_folder()?,
         };
         match self.verb {
-            DataSubcommand::Path => output::print_text(&folder.to_string_lossy()),
-            DataSubcommand::Compact => compact(&open_existing(&folder)?),
-            DataSubcommand::Reset { yes } => reset(&open_existing(&folder)?, yes),
+            DataDirSubcommand::Path => output::print_text(&folder.to_string_lossy()),
+            DataDirSubcommand::Compact => compact(&open_existing(&folder)?),
+            DataDirSubcommand::Reset { yes } => reset(&open_existing(&folder)?, yes),
         }
     }
 }
 
-/// Takes a folder, but does not make one.
+/// Opens a data folder, but does not create one.
 fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
     if !folder.is_dir() {
         return Err(CliError::new(
@@ -74,11 +76,11 @@ fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
             format!("{} does not exist: there are no data", folder.display()),
         ));
     }
-    Ok(DataDir::open(&DataLocation::Folder(folder.to_owned()))?)
+    Ok(DataDir::open(&DataDirLocation::Folder(folder.to_owned()))?)
 }
 
 fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
-    let size = ByteSize(files_below(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
+    let size = ByteSize(list_files(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
     let what = format!("everything in {} ({size})", data_dir.folder().display());
     if !yes {
         if !io::stdin().is_terminal() {
@@ -94,9 +96,8 @@ fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
 }
 
 fn compact(data_dir: &DataDir) -> CliResult {
-    let databases = files_below(data_dir.folder())
-        .into_iter()
-        .filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
+    let databases =
+        list_files(data_dir.folder()).into_iter().filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
     let (mut before, mut after, mut count) = (0, 0, 0_u32);
     for (path, bytes) in databases {
         let failed = |error: &dyn std::fmt::Display| CliError::at_path(ExitStatus::Io, &path, error);
@@ -111,7 +112,7 @@ fn compact(data_dir: &DataDir) -> CliResult {
 }
 
 /// Every file below a folder with its size; links are not followed.
-fn files_below(folder: &Path) -> Vec<(PathBuf, u64)> {
+fn list_files(folder: &Path) -> Vec<(PathBuf, u64)> {
     let mut files = Vec::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {

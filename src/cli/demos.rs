@@ -7,7 +7,7 @@
 use super::exit::CliResult;
 use super::output;
 use clap::Args;
-use kafkarium_lessons::course::{COURSES, Course, CourseContent, CourseItem};
+use kafkarium_lessons::course::{COURSES, Course, CourseItem, CourseItemKind};
 use kafkarium_lessons::{GLOSSARY, lessons};
 use kafkarium_observer::lesson_model::{Lesson, LessonLevel};
 use serde_json::{Value, json};
@@ -32,13 +32,13 @@ pub struct DemosArgs {
 }
 
 impl DemosArgs {
-    /// Lists the demos that ship, the terms, or what a course consists of.
+    /// Lists the built-in lessons, the terms, or the items of a course.
     pub fn run(&self) -> CliResult {
         if let Some(course) = self.course.as_deref().and_then(Course::by_name) {
             return match self.output {
                 output::OutputFormat::Text => output::print_text(&format_course(course)),
                 output::OutputFormat::Json => {
-                    course.items.iter().try_for_each(|stop| output::print_json(&stop_to_json(stop)))
+                    course.items.iter().try_for_each(|item| output::print_json(&item_to_json(item)))
                 }
             };
         }
@@ -91,13 +91,13 @@ fn format_course(course: &Course) -> String {
     let mut text = String::from("`kafkarium play NAME --present` shows a lesson to a class, and `#` counts hands.\n");
     let mut at = 0;
     let options = wrap_options("        ");
-    for stop in course.items {
+    for item in course.items {
         let time = format!("\n{}:{:02}  ", at / 60, at % 60);
-        at += stop.minutes;
-        let lines = match (&stop.content, stop.lesson()) {
-            (CourseContent::Other(what), _) => vec![(*what).to_owned()],
-            (CourseContent::Lesson { .. }, None) => Vec::new(),
-            (CourseContent::Lesson { name, .. }, Some((lesson, question, usual))) => {
+        at += item.minutes;
+        let lines = match (&item.content, item.lesson()) {
+            (CourseItemKind::Other(what), _) => vec![(*what).to_owned()],
+            (CourseItemKind::Lesson { .. }, None) => Vec::new(),
+            (CourseItemKind::Lesson { name, .. }, Some((lesson, question, usual))) => {
                 let right = question.choices.iter().find(|choice| choice.is_right).expect("one is right");
                 vec![
                     format!("{name}: {}", lesson.title),
@@ -122,16 +122,16 @@ fn format_course(course: &Course) -> String {
     text
 }
 
-fn stop_to_json(stop: &CourseItem) -> Value {
-    match (&stop.content, stop.lesson()) {
-        (CourseContent::Lesson { name, .. }, Some((lesson, question, usual))) => json!({
-            "minutes": stop.minutes, "lesson": name, "title": lesson.title, "ask": question.text,
+fn item_to_json(item: &CourseItem) -> Value {
+    match (&item.content, item.lesson()) {
+        (CourseItemKind::Lesson { name, .. }, Some((lesson, question, usual))) => json!({
+            "minutes": item.minutes, "lesson": name, "title": lesson.title, "ask": question.text,
             "usual": question.choices[usual].text,
             "right": question.choices.iter().find(|choice| choice.is_right).map(|choice| choice.text.as_str()),
             "remember": kafkarium_lessons::takeaway(lesson),
         }),
-        (CourseContent::Other(what), _) => json!({ "minutes": stop.minutes, "title": what }),
-        (CourseContent::Lesson { name, .. }, None) => json!({ "minutes": stop.minutes, "lesson": name }),
+        (CourseItemKind::Other(what), _) => json!({ "minutes": item.minutes, "title": what }),
+        (CourseItemKind::Lesson { name, .. }, None) => json!({ "minutes": item.minutes, "lesson": name }),
     }
 }
 
@@ -143,10 +143,10 @@ fn wrap_options(indent: &str) -> textwrap::Options<'_> {
         .subsequent_indent(indent)
 }
 
-/// Names, each with a text beside it. `width` is that of the longest name, `deeper` the further indentation of
+/// Names, each with a text beside it. `width` is that of the longest name, `hanging_indent` the further indentation of
 /// following lines.
-fn format_table<'a>(rows: impl Iterator<Item = (&'a str, String)>, width: usize, deeper: usize) -> String {
-    let indent = " ".repeat(width + 2 + deeper);
+fn format_table<'a>(rows: impl Iterator<Item = (&'a str, String)>, width: usize, hanging_indent: usize) -> String {
+    let indent = " ".repeat(width + 2 + hanging_indent);
     rows.map(|(name, text)| textwrap::fill(&format!("{name:width$}  {text}"), wrap_options(&indent)) + "\n").collect()
 }
 

@@ -41,7 +41,7 @@ pub enum ExitStatus {
 }
 
 impl ExitStatus {
-    /// Every way to end, its number and its meaning.
+    /// Every exit status, with its code and its meaning.
     pub const ALL: [(ExitStatus, u8, &'static str); 12] = [
         (ExitStatus::Done, 0, "done"),
         (ExitStatus::Failed, Reply::FAILED, "the command failed, or a condition is false"),
@@ -62,7 +62,7 @@ impl ExitStatus {
         ExitStatus::ALL.iter().find(|(exit, ..)| *exit == self).expect("every way to end is listed").1
     }
 
-    /// The way to end with that number, as a command's reply has it.
+    /// The exit status with the code of a command's reply.
     pub fn from_code(code: u8) -> ExitStatus {
         ExitStatus::ALL.iter().find(|(_, number, _)| *number == code).map_or(ExitStatus::Failed, |(exit, ..)| *exit)
     }
@@ -78,15 +78,15 @@ impl From<ExitStatus> for ExitCode {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CliError {
     /// How the process ends.
-    pub exit: ExitStatus,
+    pub status: ExitStatus,
     /// The message on standard error; empty if it was printed already.
     pub reason: String,
 }
 
 impl CliError {
     /// A failure with its reason.
-    pub fn new(exit: ExitStatus, reason: impl Into<String>) -> CliError {
-        CliError { exit, reason: reason.into() }
+    pub fn new(status: ExitStatus, reason: impl Into<String>) -> CliError {
+        CliError { status, reason: reason.into() }
     }
 
     /// The command has failed.
@@ -116,7 +116,7 @@ impl CliError {
 }
 
 impl From<io::Error> for CliError {
-    /// Of reading and writing the standard streams. A reader that has seen enough (`| head`) is no failure.
+    /// Converts an error of the standard streams. A closed pipe (`| head`) is no failure.
     fn from(error: io::Error) -> CliError {
         match error.kind() {
             io::ErrorKind::BrokenPipe => CliError::new(ExitStatus::Done, ""),

@@ -2,29 +2,29 @@
 
 use super::output;
 use kafkarium_command::values::pluralize;
-use kafkarium_text::escape::is_formula;
+use kafkarium_text::escape::is_csv_formula;
 use std::borrow::Cow;
 
 /// The help of `--exact-cells`.
 pub const EXACT_CELLS_HELP: &str = "Print CSV cells unchanged, without ' before text that a spreadsheet would run";
 
-/// The formulas in the CSV output of a command.
+/// Escapes CSV cells that a spreadsheet would run as formulas, and counts them.
 #[derive(Debug)]
-pub struct Formulas {
+pub struct CsvFormulaEscaper {
     /// `--exact-cells`: no cell is changed.
     is_exact: bool,
     escaped: usize,
 }
 
-impl Formulas {
+impl CsvFormulaEscaper {
     /// Starts with a count of zero.
-    pub fn new(is_exact: bool) -> Formulas {
-        Formulas { is_exact, escaped: 0 }
+    pub fn new(is_exact: bool) -> CsvFormulaEscaper {
+        CsvFormulaEscaper { is_exact, escaped: 0 }
     }
 
     /// The text of a cell as it is printed.
     pub fn escape<'a>(&mut self, cell: &'a [u8]) -> Cow<'a, [u8]> {
-        if self.is_exact || !is_formula(cell) {
+        if self.is_exact || !is_csv_formula(cell) {
             return cell.into();
         }
         self.escaped += 1;

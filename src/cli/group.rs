@@ -6,7 +6,7 @@
 //! Not here: the requests (`kafkarium_admin::groups`) and the file (`offsets_file`).
 
 use super::exit::{CliError, CliResult};
-use super::formulas::{EXACT_CELLS_HELP, Formulas};
+use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
 use super::remote_args::RemoteArgs;
@@ -121,12 +121,14 @@ impl GroupArgs {
             GroupSubcommand::ResetAll { name, to, execute } => {
                 offsets::reset_all(name, *to, *execute, &mut self.cluster.connect()?)
             }
-            GroupSubcommand::Export { name, exact_cells } => return self.export(name, Formulas::new(*exact_cells)),
+            GroupSubcommand::Export { name, exact_cells } => {
+                return self.export(name, CsvFormulaEscaper::new(*exact_cells));
+            }
         };
         output::print_reply(reply, self.output)
     }
 
-    fn export(&self, name: &str, mut formulas: Formulas) -> CliResult {
+    fn export(&self, name: &str, mut formulas: CsvFormulaEscaper) -> CliResult {
         let found = offsets::committed_offsets(name, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if found.is_empty() {
             return Err(CliError::failed(format!("{name} has committed no offsets")));

@@ -6,12 +6,12 @@
 //! Not here: starting the cluster.
 
 use super::exit::CliError;
-use super::http::{HttpArgs, RegistryArgs};
+use super::http::{HttpArgs, RegistryServerArgs};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::listeners;
-use kafkarium_cluster::options::{AdvertisedListener, ClusterOptions, DataLocation, Durability, ListenerOptions};
+use kafkarium_cluster::options::{AdvertisedListener, ClusterOptions, DataDirLocation, Durability, ListenerOptions};
 use kafkarium_cluster::racks::Racks;
-use kafkarium_command::values::{ByteSize, Setting, Speed};
+use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::config::Timing;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ pub enum DurabilityArg {
 
 /// What a cluster is hosted with.
 #[derive(Debug, Clone, Args)]
-pub struct HostArgs {
+pub struct LiveClusterArgs {
     /// Number of brokers, 1 to 9
     #[arg(long, value_name = "N", default_value_t = 3, help_heading = "Cluster")]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -60,10 +60,10 @@ pub struct HostArgs {
     pub timing: TimingArg,
     /// Speed of the cluster's clock: 0.1 to 1, for a simulated cluster 0.01 to 1000
     #[arg(long, value_name = "SPEED", default_value = "1", help_heading = "Cluster")]
-    pub speed: Speed,
+    pub speed: SpeedFactor,
     /// A broker setting, with Kafka's name; repeat the option for more
     #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Cluster")]
-    pub settings: Vec<Setting>,
+    pub settings: Vec<KeyValueArg>,
     /// The port of the first broker; the others get the next ports. 0 takes free ports
     #[arg(long, value_name = "PORT", default_value_t = 9092, help_heading = "Network")]
     pub port: u16,
@@ -104,7 +104,7 @@ pub struct HostArgs {
     #[command(flatten)]
     pub http: HttpArgs,
     #[command(flatten)]
-    pub registry: RegistryArgs,
+    pub registry: RegistryServerArgs,
 }
 
 /// An IPv6 address without the brackets that it has before a port.
@@ -139,14 +139,14 @@ fn parse_second_listener(text: &str) -> Result<AdvertisedListener, String> {
     Ok(AdvertisedListener { host: parse_advertise(host).map_err(|_| wrong())?, first_port })
 }
 
-impl HostArgs {
-    /// What the hosts take; refused if no cluster can be started with it.
+impl LiveClusterArgs {
+    /// Builds the cluster options; fails if they contradict each other.
     pub fn options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
         let data_location = match &self.data {
-            _ if self.ephemeral => DataLocation::Ephemeral,
-            Some(folder) => DataLocation::Folder(folder.clone()),
-            None => DataLocation::Default,
+            _ if self.ephemeral => DataDirLocation::Ephemeral,
+            Some(folder) => DataDirLocation::Folder(folder.clone()),
+            None => DataDirLocation::Default,
         };
         let durability = match self.durability {
             Some(DurabilityArg::Process) => Durability::Process,
@@ -197,7 +197,7 @@ mod tests {
     #[derive(Parser)]
     struct TestCli {
         #[command(flatten)]
-        host: HostArgs,
+        host: LiveClusterArgs,
     }
 
     fn options(line: &[&str]) -> Result<ClusterOptions, CliError> {
@@ -213,9 +213,9 @@ mod tests {
     #[test]
     fn ephemeral_defaults_to_memory() {
         let ephemeral = options(&["--ephemeral"]).expect("fine");
-        assert_eq!((ephemeral.data_location, ephemeral.durability), (DataLocation::Ephemeral, Durability::Memory));
+        assert_eq!((ephemeral.data_location, ephemeral.durability), (DataDirLocation::Ephemeral, Durability::Memory));
         let files = options(&["--ephemeral", "--durability", "sync"]).expect("fine");
-        assert_eq!((files.data_location, files.durability), (DataLocation::Ephemeral, Durability::Sync));
+        assert_eq!((files.data_location, files.durability), (DataDirLocation::Ephemeral, Durability::Sync));
     }
 
     #[test]
@@ -247,7 +247,7 @@ mod tests {
         );
         assert_eq!((options.timing, options.memory_limit), (Timing::Kafka, Some(ByteSize(64 << 20))));
         assert_eq!((options.speed.permille, options.advertised_host().as_str()), (500, "lab.example"));
-        assert_eq!(options.data_location, DataLocation::Folder(PathBuf::from("/x")));
+        assert_eq!(options.data_location, DataDirLocation::Folder(PathBuf::from("/x")));
         assert_eq!(options.racks.map(|racks| racks.to_string()).as_deref(), Some("a,b"));
         assert_eq!(options.log_dirs, Some(2));
         assert_eq!(
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_one_with_its_brackets_and_without() {
+    fn an_ipv6_address_may_have_brackets() {
         for (line, listen, advertised) in [
             (&["--listen=::1"][..], "::1", "::1"),
             (&["--listen=[::1]", "--advertise=[fd00::2]"], "::1", "fd00::2"),
@@ -278,9 +278,9 @@ mod tests {
     }
 
     #[test]
-    fn what_contradicts_itself_is_a_wrong_command_line() {
+    fn contradictory_options_are_a_usage_error() {
         for wrong in [&["--controllers=4"][..], &["--speed=2"], &["--memory-limit=1GiB"], &["--port=65535"]] {
-            assert_eq!(options(wrong).map_err(|failure| failure.exit), Err(ExitStatus::Usage), "{wrong:?}");
+            assert_eq!(options(wrong).map_err(|failure| failure.status), Err(ExitStatus::Usage), "{wrong:?}");
         }
     }
 }

@@ -12,7 +12,7 @@ use kafkarium_client::secret::Secret;
 use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
 use kafkarium_command::values::pluralize;
 use kafkarium_http::HttpServer;
-use kafkarium_net::config::RegistryConfig;
+use kafkarium_net::config::SchemaRegistryConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -40,7 +40,7 @@ pub struct HttpArgs {
 /// A schema registry beside a cluster that is hosted.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
-pub struct RegistryArgs {
+pub struct RegistryServerArgs {
     /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address: 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
     schema_registry: Option<ListenAddress>,
@@ -49,7 +49,7 @@ pub struct RegistryArgs {
 /// Where to listen, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ListenAddress {
-    at: SocketAddr,
+    address: SocketAddr,
     /// `https://` stood before it.
     is_https: bool,
 }
@@ -61,7 +61,7 @@ impl ListenAddress {
             Some(("http", rest)) => (false, rest),
             _ => (false, text),
         };
-        Ok(ListenAddress { at: parse_socket_address(rest.trim_end_matches('/'), default_port)?, is_https })
+        Ok(ListenAddress { address: parse_socket_address(rest.trim_end_matches('/'), default_port)?, is_https })
     }
 }
 
@@ -90,7 +90,7 @@ fn parse_socket_address(text: &str, default_port: u16) -> Result<SocketAddr, Str
     })
 }
 
-/// Whether an address may be listened on with this token, or without one.
+/// Fails if an address other than loopback has no token.
 fn check_token_required(address: SocketAddr, token: Option<&Secret>) -> Result<(), CliError> {
     if token.is_some() || address.ip().is_loopback() {
         return Ok(());
@@ -111,8 +111,8 @@ fn short_token_warning(token: &Secret) -> Option<String> {
     (length < TOKEN_LENGTH_MIN).then(message)
 }
 
-/// An address that is taken, and serves nothing yet.
-pub struct BoundListener {
+/// A bound HTTP socket that does not serve yet.
+pub struct HttpListener {
     listener: TcpListener,
     token: Option<Secret>,
     is_https: bool,
@@ -128,13 +128,13 @@ impl HttpArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn bind(&self) -> Result<Option<BoundListener>, CliError> {
+    pub fn bind(&self) -> Result<Option<HttpListener>, CliError> {
         self.http.map(|address| self.bind_address(address, "--http")).transpose()
     }
 
-    /// Takes an address for an option, with the token that holds for all.
-    fn bind_address(&self, address: ListenAddress, option: &str) -> Result<BoundListener, CliError> {
-        let ListenAddress { at: address, is_https } = address;
+    /// Binds the address of an option; all servers share the token.
+    fn bind_address(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
+        let ListenAddress { address, is_https } = address;
         let token = self.http_token.clone().filter(|token| !token.reveal().is_empty());
         check_token_required(address, token.as_ref())?;
         if !address.ip().is_loopback()
@@ -143,12 +143,12 @@ impl HttpArgs {
             output::print_notice(&warning);
         }
         match TcpListener::bind(address) {
-            Ok(listener) => Ok(BoundListener { listener, token, is_https }),
+            Ok(listener) => Ok(HttpListener { listener, token, is_https }),
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
-                let holder =
+                let owner =
                     ports::port_owner(address.port()).map(|process| format!(" by {process}")).unwrap_or_default();
                 let free = SocketAddr::new(address.ip(), 0);
-                let reason = format!("port {} is in use{holder}; `{option} {free}` takes a free one", address.port());
+                let reason = format!("port {} is in use{owner}; `{option} {free}` takes a free one", address.port());
                 Err(CliError::new(ExitStatus::PortInUse, reason))
             }
             Err(error) => Err(CliError::new(ExitStatus::Io, format!("{option} {address}: {error}"))),
@@ -156,7 +156,7 @@ impl HttpArgs {
     }
 }
 
-impl RegistryArgs {
+impl RegistryServerArgs {
     /// Whether the option is used.
     pub fn is_enabled(&self) -> bool {
         self.schema_registry.is_some()
@@ -166,13 +166,13 @@ impl RegistryArgs {
     ///
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
-    pub fn bind(&self, http: &HttpArgs) -> Result<Option<BoundListener>, CliError> {
+    pub fn bind(&self, http: &HttpArgs) -> Result<Option<HttpListener>, CliError> {
         self.schema_registry.map(|address| http.bind_address(address, "--schema-registry")).transpose()
     }
 }
 
-impl BoundListener {
-    /// Serves a cluster that has no CA there: one that is simulated, or somebody else's.
+impl HttpListener {
+    /// Serves a cluster without a CA: a simulated or an attached one.
     ///
     /// # Errors
     /// If the address begins with `https://`, or the operating system gives no thread.
@@ -181,7 +181,7 @@ impl BoundListener {
         HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
     }
 
-    /// Serves a cluster of ours there.
+    /// Serves a live cluster.
     ///
     /// # Errors
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
@@ -200,18 +200,18 @@ impl BoundListener {
         https.map(Some).ok_or_else(|| CliError::usage(reason))
     }
 
-    /// Serves a cluster's schemas there.
+    /// Serves a cluster's schema registry.
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn serve_schemas(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+    pub fn serve_registry(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let registry = cluster.open_schema_registry()?;
         let https = self.tls_config(Some(cluster))?;
-        let (tls, trusted) = https.map(|https| (https.config, vec![https.trusted])).unzip();
+        let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
         let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
-        let authorization = self.token.as_ref().map(RegistryConfig::bearer_auth);
-        let access = RegistryConfig { url: server.url(), authorization, trusted };
-        cluster.use_schema_registry(access).map_err(CliError::internal)?;
+        let authorization = self.token.as_ref().map(SchemaRegistryConfig::bearer_auth);
+        let config = SchemaRegistryConfig { url: server.url(), authorization, trusted_cas };
+        cluster.use_schema_registry(config).map_err(CliError::internal)?;
         Ok(server)
     }
 }
@@ -235,10 +235,11 @@ mod tests {
         ] {
             assert_eq!(
                 parse_http_address(text).expect(text),
-                ListenAddress { at: expected.parse().expect(expected), is_https: false }
+                ListenAddress { address: expected.parse().expect(expected), is_https: false }
             );
         }
-        let read = |text: &str| parse_registry_address(text).map(|address| (address.at.to_string(), address.is_https));
+        let read =
+            |text: &str| parse_registry_address(text).map(|address| (address.address.to_string(), address.is_https));
         assert_eq!(read(""), Ok(("127.0.0.1:8081".to_owned(), false)));
         assert_eq!(read("https://"), Ok(("127.0.0.1:8081".to_owned(), true)));
         assert_eq!(read("https://localhost:0/"), Ok(("127.0.0.1:0".to_owned(), true)));
@@ -250,10 +251,11 @@ mod tests {
     #[test]
     fn other_machines_need_a_token_that_is_shown_nowhere() {
         let (everywhere, token) = (SocketAddr::from(([0, 0, 0, 0], 9308)), Secret::from("hunter2"));
-        assert!(matches!(check_token_required(everywhere, None), Err(CliError { exit: ExitStatus::Usage, .. })));
+        assert!(matches!(check_token_required(everywhere, None), Err(CliError { status: ExitStatus::Usage, .. })));
         assert_eq!(check_token_required(everywhere, Some(&token)), Ok(()));
         assert_eq!(check_token_required(([127, 0, 0, 1], 9308).into(), None), Ok(()));
-        let args = HttpArgs { http: Some(ListenAddress { at: everywhere, is_https: false }), http_token: Some(token) };
+        let args =
+            HttpArgs { http: Some(ListenAddress { address: everywhere, is_https: false }), http_token: Some(token) };
         assert!(!format!("{args:?}").contains("hunter2"));
         assert!(
             short_token_warning(&Secret::from("x"))

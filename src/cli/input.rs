@@ -3,9 +3,9 @@
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
-pub use kafkarium_text::{DecodingReader, as_utf8};
+pub use kafkarium_text::{BomDecodingReader, as_utf8};
 
-use kafkarium_text::{Encoding, escape};
+use kafkarium_text::{TextEncoding, escape};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -37,9 +37,9 @@ pub fn confirm(question: &str) -> io::Result<bool> {
 pub struct TextFile {
     /// Its lines, each ended by `\n` alone.
     pub text: String,
-    encoding: Encoding,
+    encoding: TextEncoding,
     /// How its lines end in the file.
-    line_end: &'static str,
+    line_ending: &'static str,
 }
 
 impl TextFile {
@@ -48,38 +48,38 @@ impl TextFile {
     /// # Errors
     /// If there is none, or it holds no text: then with the line.
     pub fn read(path: &Path) -> Result<TextFile, CliError> {
-        let mut input = DecodingReader::new(open(path)?);
+        let mut input = BomDecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
         let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
         input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
         TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }
 
-    fn from_bytes(bytes: Vec<u8>, encoding: Encoding) -> Result<TextFile, String> {
+    fn from_bytes(bytes: Vec<u8>, encoding: TextEncoding) -> Result<TextFile, String> {
         let text = String::from_utf8(bytes).map_err(|error| {
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
             format!("line {line} is not UTF-8 text: save the file as UTF-8")
         })?;
-        let line_end = match text.find(['\r', '\n']).map(|at| &text[at..]) {
+        let line_ending = match text.find(['\r', '\n']).map(|at| &text[at..]) {
             Some(rest) if rest.starts_with("\r\n") => "\r\n",
             // Macs of the last century, and programs that remember them.
             Some(rest) if rest.starts_with('\r') && !text.contains('\n') => "\r",
             _ => "\n",
         };
-        let text = if line_end == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
-        Ok(TextFile { text, encoding, line_end })
+        let text = if line_ending == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
+        Ok(TextFile { text, encoding, line_ending })
     }
 
-    /// Another text as this file would hold it.
+    /// Encodes a text with the encoding and the line endings of this file.
     pub fn encode(&self, text: &str) -> Vec<u8> {
-        let text = text.replace('\n', self.line_end);
+        let text = text.replace('\n', self.line_ending);
         let marked = || format!("\u{FEFF}{text}");
         match self.encoding {
-            Encoding::Plain => text.into_bytes(),
-            Encoding::Utf8Bom => marked().into_bytes(),
-            Encoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            Encoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            TextEncoding::Plain => text.into_bytes(),
+            TextEncoding::Utf8Bom => marked().into_bytes(),
+            TextEncoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            TextEncoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
         }
     }
 }
@@ -111,7 +111,7 @@ mod tests {
         let failure = TextFile::read(&path).expect_err("half of it is Latin-1");
         assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
         assert_eq!(
-            TextFile::read(&folder.path().join("none")).map_err(|failure| failure.exit),
+            TextFile::read(&folder.path().join("none")).map_err(|failure| failure.status),
             Err(ExitStatus::NoInput)
         );
     }

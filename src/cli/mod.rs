@@ -7,7 +7,7 @@
 mod acls;
 mod attach;
 mod buffered_output;
-mod choose;
+mod cluster_prompt;
 mod clusters;
 mod connection;
 mod console;
@@ -20,11 +20,11 @@ mod demos;
 pub mod exit;
 mod formulas;
 mod group;
+mod grouped_help;
 mod host;
 mod http;
 mod input;
 pub mod manual;
-mod moves;
 mod mutant_search;
 mod offsets_file;
 mod open;
@@ -33,13 +33,14 @@ mod play;
 mod ports;
 mod produce;
 mod progress;
-mod ready;
+mod ready_file;
+mod reassign;
 mod records;
 mod remote_args;
 mod replay;
 mod resend;
 mod schemas;
-mod sections;
+mod send_window;
 mod serve;
 mod signals;
 mod sim;
@@ -48,7 +49,6 @@ mod status;
 mod up;
 mod users;
 mod version;
-mod window;
 mod world;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -70,7 +70,7 @@ const ABOUT: &str = "A Kafka cluster that you can break: real brokers in one pro
 /// The whole command line.
 #[derive(Debug, Parser)]
 #[command(name = "kafkarium", about = ABOUT, version, long_version = version::long_version(), max_term_width = 100)]
-#[command(subcommand_value_name = "COMMAND", subcommand_help_heading = "Commands", after_long_help = exit_codes())]
+#[command(subcommand_value_name = "COMMAND", subcommand_help_heading = "Commands", after_long_help = exit_codes_help())]
 pub struct Cli {
     #[command(subcommand)]
     verb: CliCommand,
@@ -85,7 +85,7 @@ enum CliCommand {
     /// Open the console on any Kafka cluster
     Attach(Box<attach::AttachArgs>),
     /// Open a recording in the console
-    Open(Box<open::OpenArgs>),
+    Open(Box<open::OpenRecordingArgs>),
     /// Check a cluster's health (exit code 0 healthy, 1 degraded, 68 unreachable)
     Status(status::StatusArgs),
     /// Run a command on a running kafkarium cluster: faults, loads, conditions
@@ -94,9 +94,9 @@ enum CliCommand {
     #[command(visible_alias = "topic")]
     Topics(RemoteArgs<TopicCommand>),
     /// Spread partitions evenly over the brokers and racks
-    Spread(moves::SpreadArgs),
+    Spread(reassign::SpreadArgs),
     /// Move all leaders and replicas off a running broker
-    Drain(moves::DrainArgs),
+    Drain(reassign::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
     Reassign(RemoteArgs<ReassignCommand>),
     /// List, describe, reset, export and delete consumer groups
@@ -139,7 +139,7 @@ enum CliCommand {
     /// Open a simulated run in the console, paused
     Replay(replay::ReplayArgs),
     /// Show, compact or delete the data folder
-    Data(data::DataArgs),
+    Data(data::DataDirArgs),
     /// Print a completion script for a shell
     Completions(manual::CompletionsArgs),
     /// Print the manual page
@@ -189,7 +189,7 @@ fn new_runtime() -> io::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
-fn exit_codes() -> String {
+fn exit_codes_help() -> String {
     let codes =
         ExitStatus::ALL.iter().map(|(_, code, meaning)| format!("\n  {code:>2}  {meaning}")).collect::<String>();
     format!("Exit codes:{codes}")
@@ -203,11 +203,11 @@ pub fn grammar() -> clap::Command {
             kafkarium_command::Command::is_console_verb(name) && !kafkarium_command::Command::is_shared_with_ctl(name);
         verb.hide(is_local)
     };
-    let ctl = |ctl: clap::Command| sections::ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
-    sections::program_help(Cli::command().mut_subcommand("ctl", ctl))
+    let ctl = |ctl: clap::Command| grouped_help::ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
+    grouped_help::program_help(Cli::command().mut_subcommand("ctl", ctl))
 }
 
-/// What a command line means, the program's name first. Without a verb it is `up`.
+/// Parses a command line, which starts with the program's name. Without a command it is `up`.
 ///
 /// # Errors
 /// Clap's own: what is wrong with it, or the help that it asks for.
@@ -233,7 +233,7 @@ fn run_args(args: Vec<OsString>) -> ExitStatus {
             if !failure.reason.is_empty() {
                 output::print_notice(&format!("kafkarium: {}", failure.reason));
             }
-            failure.exit
+            failure.status
         }
     }
 }
@@ -258,10 +258,11 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
-        let language = kafkarium_command::grammar();
+        let language = kafkarium_command::build_grammar();
         let start = rest.iter().position(|arg| *arg == unknown || language.find_subcommand(arg).is_some());
         let args = start.and_then(|at| rest.get(at..)).unwrap_or_default();
-        if let Err(error @ kafkarium_command::ParseError::UnknownCommand { .. }) = kafkarium_command::parse_words(args)
+        if let Err(error @ kafkarium_command::CommandParseError::UnknownCommand { .. }) =
+            kafkarium_command::parse_words(args)
         {
             output::print_notice(&format!("kafkarium: {error}"));
             return ExitStatus::Usage;

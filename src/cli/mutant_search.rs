@@ -4,7 +4,7 @@
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::output;
 use kafkarium_cluster::sim::run::SimOptions;
-use kafkarium_cluster::sim::run::mutants::{self, MutantSearch};
+use kafkarium_cluster::sim::run::mutants::{self, MutantSearchResult};
 use kafkarium_engine::mutant::{MUTANTS, Mutant};
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -31,7 +31,7 @@ pub fn list() -> CliResult {
     output::print_text(&text)
 }
 
-/// Hunts mutants on so many seeds each, in worlds like `template`.
+/// Searches these seeds for a failure of each mutant, with the options of `template`.
 ///
 /// # Errors
 /// If a mutant was not found, or the output is closed.
@@ -40,15 +40,15 @@ pub fn run(
     template: SimOptions,
     seeds: &Range<u64>,
     jobs: usize,
-) -> Result<Vec<MutantSearch>, CliError> {
+) -> Result<Vec<MutantSearchResult>, CliError> {
     // A failed assertion of the engine is one more way to find a mutant, and need not be printed.
     std::panic::set_hook(Box::new(|_| {}));
     let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     let worker = || -> CliResult {
         while let Some(mutant) = selected.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let began = Instant::now();
-            let result = mutants::search(SimOptions { mutant: Some(*mutant), ..template }, seeds.clone());
-            print_result(&result, began)?;
+            let started_at = Instant::now();
+            let result = mutants::find_detecting_seed(SimOptions { mutant: Some(*mutant), ..template }, seeds.clone());
+            print_result(&result, started_at)?;
             done.lock().expect("no hunter panics").push(result);
         }
         Ok(())
@@ -69,7 +69,7 @@ pub fn run_all(template: SimOptions, seeds: &Range<u64>, jobs: usize, table: &Pa
 }
 
 /// Fails if one was not found.
-pub fn check_all_found(results: &[MutantSearch]) -> CliResult {
+pub fn check_all_found(results: &[MutantSearchResult]) -> CliResult {
     let missed: Vec<&str> =
         results.iter().filter(|result| result.found.is_none()).map(|result| result.mutant.name()).collect();
     if missed.is_empty() {
@@ -78,9 +78,13 @@ pub fn check_all_found(results: &[MutantSearch]) -> CliResult {
     Err(CliError::failed(format!("{} mutants were not found: {}", missed.len(), missed.join(", "))))
 }
 
-fn print_result(result: &MutantSearch, began: Instant) -> CliResult {
-    let (name, seeds, seconds) = (result.mutant.name(), result.seeds, began.elapsed().as_secs_f64());
-    let others = if result.others.is_empty() { String::new() } else { format!("; before: {:?}", result.others) };
+fn print_result(result: &MutantSearchResult, started_at: Instant) -> CliResult {
+    let (name, seeds, seconds) = (result.mutant.name(), result.seeds, started_at.elapsed().as_secs_f64());
+    let others = if result.other_violations.is_empty() {
+        String::new()
+    } else {
+        format!("; before: {:?}", result.other_violations)
+    };
     output::print_text(&match result.found {
         Some((seed, rule)) => {
             format!("{name}: found by {rule} on seed {seed} after {seeds} seeds, {seconds:.1} s{others}")

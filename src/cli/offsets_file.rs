@@ -12,10 +12,10 @@
 //! Invariant: an empty or contradictory line is an error that names its number.
 
 use super::exit::{CliError, ExitStatus};
-use super::formulas::Formulas;
+use super::formulas::CsvFormulaEscaper;
 use super::input;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -32,7 +32,7 @@ pub fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
 
 /// The meaning of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Column {
+enum OffsetsColumn {
     Group,
     Topic,
     Partition,
@@ -41,28 +41,30 @@ enum Column {
     Other,
 }
 
-impl Column {
-    /// What a column is that is called so, here or in a table of `kafka-consumer-groups`.
-    fn from_name(name: &str) -> Column {
+impl OffsetsColumn {
+    /// The column with this header, here or in a table of `kafka-consumer-groups`.
+    fn from_name(name: &str) -> OffsetsColumn {
         let letters = name.chars().filter(|letter| letter.is_alphanumeric());
         match letters.flat_map(char::to_lowercase).collect::<String>().as_str() {
-            "group" | "groupid" | "consumergroup" => Column::Group,
-            "topic" | "topicname" => Column::Topic,
-            "partition" | "partitionid" => Column::Partition,
-            "offset" | "currentoffset" | "committedoffset" | "committed" | "newoffset" => Column::Offset,
-            _ => Column::Other,
+            "group" | "groupid" | "consumergroup" => OffsetsColumn::Group,
+            "topic" | "topicname" => OffsetsColumn::Topic,
+            "partition" | "partitionid" => OffsetsColumn::Partition,
+            "offset" | "currentoffset" | "committedoffset" | "committed" | "newoffset" => OffsetsColumn::Offset,
+            _ => OffsetsColumn::Other,
         }
     }
 }
 
 /// The columns that a row names, if it is a heading.
-fn parse_header(cells: &[&str]) -> Result<Option<Vec<Column>>, String> {
-    let columns: Vec<Column> = cells.iter().map(|cell| Column::from_name(cell)).collect();
+fn parse_header(cells: &[&str]) -> Result<Option<Vec<OffsetsColumn>>, String> {
+    let columns: Vec<OffsetsColumn> = cells.iter().map(|cell| OffsetsColumn::from_name(cell)).collect();
     // A topic may have the name of a column; a row of offsets has numbers.
-    if !columns.contains(&Column::Partition) || cells.iter().any(|cell| cell.parse::<i64>().is_ok()) {
+    if !columns.contains(&OffsetsColumn::Partition) || cells.iter().any(|cell| cell.parse::<i64>().is_ok()) {
         return Ok(None);
     }
-    for (column, name) in [(Column::Topic, "topic"), (Column::Partition, "partition"), (Column::Offset, "offset")] {
+    for (column, name) in
+        [(OffsetsColumn::Topic, "topic"), (OffsetsColumn::Partition, "partition"), (OffsetsColumn::Offset, "offset")]
+    {
         match columns.iter().filter(|one| **one == column).count() {
             1 => {}
             0 => return Err(format!("no column is called {name}")),
@@ -75,9 +77,9 @@ fn parse_header(cells: &[&str]) -> Result<Option<Vec<Column>>, String> {
 /// The committed offset in a row, with its group, topic and partition.
 fn parse_row<'a>(
     cells: &[&'a str],
-    columns: Option<&[Column]>,
+    columns: Option<&[OffsetsColumn]>,
 ) -> Result<(Option<&'a str>, TopicPartition, i64), String> {
-    use Column::{Group, Offset, Partition, Topic};
+    use OffsetsColumn::{Group, Offset, Partition, Topic};
     let columns = match (columns, cells.len()) {
         (Some(columns), _) => columns,
         (None, 3) => &[Topic, Partition, Offset][..],
@@ -87,7 +89,7 @@ fn parse_row<'a>(
     let cell = |column| columns.iter().zip(cells).find(|(one, _)| **one == column).map(|(_, cell)| *cell);
     let number = |column, name: &str| {
         let text = cell(column).unwrap_or_default();
-        // Tools that know no whole numbers beside empty cells write 120.0.
+        // Some tools write 120.0 for integers in a column with empty cells.
         let number = text.strip_suffix(".0").unwrap_or(text).parse::<i64>().ok().filter(|number| *number >= 0);
         number.ok_or_else(|| match text {
             "" => format!("the {name} is missing"),
@@ -107,10 +109,10 @@ fn parse_row<'a>(
 }
 
 fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
-    let mut rows = CsvRows::open(input, None, MixedSeparators::UseMostFrequent)?;
+    let mut rows = CsvRowReader::open(input, None, MixedSeparatorPolicy::UseMostFrequent)?;
     let (mut offsets, mut others) = (Offsets::new(), None);
     let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
-    while let Some(line) = rows.next(&mut row)? {
+    while let Some(line) = rows.read_row(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
         let cells = row.iter().map(kafkarium_text::as_utf8).collect::<Result<Vec<&str>, String>>();
         let mut cells = cells.map_err(at_line)?;
@@ -144,7 +146,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
 }
 
 /// The file of these offsets.
-pub fn to_csv(offsets: &Offsets, formulas: &mut Formulas) -> String {
+pub fn to_csv(offsets: &Offsets, formulas: &mut CsvFormulaEscaper) -> String {
     // No name of a topic needs quotes.
     let line = |(at, offset): (&TopicPartition, &i64)| {
         format!("{},{},{offset}\n", String::from_utf8_lossy(&formulas.escape(at.topic.as_bytes())), at.partition)
@@ -163,8 +165,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_and_so_is_what_others_make_of_it() {
-        let text = to_csv(&offsets(), &mut Formulas::new(false));
+    fn exported_and_edited_files_are_read() {
+        let text = to_csv(&offsets(), &mut CsvFormulaEscaper::new(false));
         assert_eq!(text, "orders,0,1200\norders,1,0\npay.ments,7,5\n");
         for text in [
             text.clone(),
@@ -186,7 +188,7 @@ mod tests {
     fn a_topic_that_looks_like_a_formula_is_escaped_and_read_back() {
         let offsets = Offsets::from([(TopicPartition::new("-A1", 0), 5)]);
         for (is_exact, text) in [(false, "'-A1,0,5\n"), (true, "-A1,0,5\n")] {
-            assert_eq!(to_csv(&offsets, &mut Formulas::new(is_exact)), text);
+            assert_eq!(to_csv(&offsets, &mut CsvFormulaEscaper::new(is_exact)), text);
             assert_eq!(parse(text.as_bytes(), "billing").as_ref(), Ok(&offsets));
         }
     }

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 /// Open a recording in the console: `ctl keep` writes one, and so do the test kits when a test fails
 #[derive(Debug, Clone, Args)]
-pub struct OpenArgs {
+pub struct OpenRecordingArgs {
     /// The recording, as `keep` or a failed test has written it
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -36,7 +36,7 @@ fn read_recording(path: &Path) -> Result<Recording, CliError> {
     File::open(path).map_err(RecordingError::Io).and_then(Recording::read).map_err(to_error)
 }
 
-impl OpenArgs {
+impl OpenRecordingArgs {
     /// Shows it until the user quits.
     pub fn run(&self) -> CliResult {
         let recording = read_recording(&self.file)?;

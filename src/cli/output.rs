@@ -66,7 +66,7 @@ pub fn print_progress(line: &str) {
     let style = || ProgressStyle::with_template("{msg}").expect("a valid template");
     let mut shown = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner);
     let bar = shown.get_or_insert_with(|| ProgressBar::no_length().with_style(style()));
-    bar.set_message(escape::controls(line.as_bytes()));
+    bar.set_message(escape::escape_controls(line.as_bytes()));
 }
 
 /// Removes the progress line, if a terminal shows one.

@@ -8,21 +8,21 @@
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::http::{HttpArgs, RegistryArgs};
+use super::http::{HttpArgs, RegistryServerArgs};
 use super::input::TextFile;
 use super::{attach, output};
 use clap::Args;
-use kafkarium_cluster::attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
+use kafkarium_cluster::attached::{AttachedLessonHost, NodeShellCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveHost, LiveLesson};
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
+use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ListenerOptions};
 use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::backend::SimBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::Command;
-use kafkarium_lessons::{OLD_NAMES, lessons, next_lesson, parse_builtin};
-use kafkarium_observer::lesson_model::{Lesson, ShownPart};
+use kafkarium_lessons::{LESSON_ALIASES, lessons, next_lesson, parse_builtin};
+use kafkarium_observer::lesson_model::{Lesson, ShownLessonPart};
 use kafkarium_tui::plain::lesson;
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::fs;
@@ -58,7 +58,7 @@ pub struct PlayArgs {
     attached: bool,
     /// With --attached, the shell command that acts on a broker's machine: {verb} is kill, stop, suspend, resume or start, {id} is the broker
     #[arg(long, value_name = "COMMAND", requires = "attached")]
-    node_command: Option<NodeCommand>,
+    node_command: Option<NodeShellCommand>,
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// Show the lesson to a class: large letters, and only the presenter's keys
@@ -70,13 +70,13 @@ pub struct PlayArgs {
     #[command(flatten)]
     http: HttpArgs,
     #[command(flatten)]
-    registry: RegistryArgs,
+    registry: RegistryServerArgs,
     #[command(flatten)]
     console: ConsoleArgs,
 }
 
 impl PlayArgs {
-    /// Plays the demos.
+    /// Plays the lessons.
     pub fn run(&self) -> CliResult {
         let demos = self.demos.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
         self.validate_http()?;
@@ -111,7 +111,7 @@ impl PlayArgs {
         Ok(())
     }
 
-    fn start_host(&self, lesson: &Lesson) -> Result<LessonCluster, CliError> {
+    fn start_cluster(&self, lesson: &Lesson) -> Result<LessonCluster, CliError> {
         if !self.live {
             return Ok(LessonCluster { host: Box::new(initial_timeline(lesson)), cluster: None });
         }
@@ -121,7 +121,7 @@ impl PlayArgs {
         let options = ClusterOptions {
             brokers: lesson.brokers,
             first_port: 0,
-            data_location: DataLocation::Ephemeral,
+            data_location: DataDirLocation::Ephemeral,
             durability: Durability::Memory,
             demo_load: false,
             settings: lesson.settings.clone(),
@@ -132,7 +132,8 @@ impl PlayArgs {
         let data = DataDir::open(&options.data_location).map_err(CliError::from)?;
         let cluster =
             LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;
-        let hosted = LessonCluster { host: Box::new(LiveHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
+        let hosted =
+            LessonCluster { host: Box::new(LiveLessonHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
         cluster.wait_ready(READY_TIMEOUT).map_err(CliError::failed)?;
         if lesson.is_secure {
             let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
@@ -142,32 +143,32 @@ impl PlayArgs {
     }
 
     /// Whether every demo holds.
-    fn check(&self, demos: Vec<Lesson>) -> CliResult {
-        let began = Instant::now();
+    fn check(&self, lessons: Vec<Lesson>) -> CliResult {
+        let started_at = Instant::now();
         let (mut passed, mut failed) = (0, 0);
-        for lesson in demos.into_iter().filter(|lesson| !self.live || lesson.is_live) {
-            let mut hosted = self.start_host(&lesson)?;
+        for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live) {
+            let mut hosted = self.start_cluster(&lesson)?;
             match check_lesson(lesson, &mut *hosted.host)? {
                 true => passed += 1,
                 false => failed += 1,
             }
         }
         let host = if self.live { "on real sockets" } else { "in the simulator" };
-        let took = began.elapsed().as_secs_f64();
+        let took = started_at.elapsed().as_secs_f64();
         output::print_text(&format!("demos {host}: {passed} hold, {failed} do not, {took:.1} s"))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
     /// Checks every lesson that can run on an attached cluster.
-    fn check_attached(&self, demos: Vec<Lesson>) -> CliResult {
-        let (began, mut skipped, mut passed, mut failed) = (Instant::now(), 0, 0, 0);
+    fn check_attached(&self, lessons: Vec<Lesson>) -> CliResult {
+        let (started_at, mut skipped, mut passed, mut failed) = (Instant::now(), 0, 0, 0);
         let mut skip = |lesson: &Lesson, reason: &str| {
             skipped += 1;
             output::print_text(&format!("--  {:<28} {reason}", lesson.name))
         };
-        for lesson in demos {
+        for lesson in lessons {
             // What a demo's own clients have written is counted from its beginning.
-            let cluster = attach::open_attached(&self.cluster, None, REQUEST_BUDGET, true)?;
+            let cluster = attach::attach_cluster(&self.cluster, None, REQUEST_BUDGET, true)?;
             if !cluster.wait_for_brokers(ATTACH_TIMEOUT) {
                 return Err(CliError::new(ExitStatus::Unreachable, attach::reply_text(&cluster.status().1)));
             }
@@ -190,24 +191,24 @@ impl PlayArgs {
                 false => failed += 1,
             }
         }
-        let took = began.elapsed().as_secs_f64();
+        let took = started_at.elapsed().as_secs_f64();
         output::print_text(&format!(
             "demos on that cluster: {passed} hold, {failed} do not, {skipped} cannot be played, {took:.1} s"
         ))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
-    /// Shows a demo as a lesson in the console.
+    /// Plays a lesson in the console.
     fn play_in_console(&self, lesson: Lesson) -> CliResult {
         let console = ConsoleOptions { starts_in_lesson: true, is_presenting: self.present, ..self.console.options() };
         let lesson = Arc::new(lesson);
         let listener = self.http.bind()?;
         if self.live {
-            let hosted = self.start_host(&lesson)?;
+            let hosted = self.start_cluster(&lesson)?;
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
             let _http = listener.map(|listener| listener.serve_cluster(cluster)).transpose()?;
             let _registry =
-                self.registry.bind(&self.http)?.map(|listener| listener.serve_schemas(cluster)).transpose()?;
+                self.registry.bind(&self.http)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
             let backend = LiveBackend::open(cluster)?.with_lesson(LiveLesson::open(lesson, cluster.clone())?);
             return run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
@@ -225,7 +226,7 @@ impl PlayArgs {
     /// Prints a lesson as lines.
     fn play_plain(&self, lesson: Lesson) -> CliResult {
         let listener = self.http.bind()?;
-        let mut hosted = self.start_host(&lesson)?;
+        let mut hosted = self.start_cluster(&lesson)?;
         let http = listener
             .zip(hosted.cluster.as_ref())
             .map(|(listener, cluster)| listener.serve_cluster(cluster))
@@ -234,7 +235,7 @@ impl PlayArgs {
             output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
         }
         let for_schemas = self.registry.bind(&self.http)?.zip(hosted.cluster.as_ref());
-        let registry = for_schemas.map(|(listener, cluster)| listener.serve_schemas(cluster)).transpose()?;
+        let registry = for_schemas.map(|(listener, cluster)| listener.serve_registry(cluster)).transpose()?;
         if let Some(registry) = &registry {
             output::print_notice(&format!("kafkarium: schema registry at {}", registry.url()));
         }
@@ -246,7 +247,7 @@ impl PlayArgs {
         }
         let mut player = LessonPlayer::new(Arc::new(lesson));
         match play_to_end(&mut player, &mut *hosted.host, |passage| {
-            output::print_text(&lesson::format_passage(passage)).and_then(|()| ask_question(passage))
+            output::print_text(&lesson::format_lesson_part(passage)).and_then(|()| ask_question(passage))
         })? {
             None => next_lesson(&player.lesson().name).map_or(Ok(()), |next| {
                 output::print_text(&format!(
@@ -259,7 +260,7 @@ impl PlayArgs {
     }
 }
 
-/// A cluster for the time of a demo.
+/// The cluster on which a lesson runs.
 struct LessonCluster {
     host: Box<dyn LessonHost>,
     cluster: Option<LiveCluster>,
@@ -275,13 +276,13 @@ impl Drop for LessonCluster {
 
 /// Plays a lesson, and prints whether it holds.
 fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliError> {
-    let (name, began) = (lesson.name.clone(), Instant::now());
+    let (name, started_at) = (lesson.name.clone(), Instant::now());
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let mismatch = play_to_end(&mut player, host, |_| Ok(()))?;
     let text = match &mismatch {
         None => {
             let (_, steps) = player.progress();
-            let (passed, took) = (host.elapsed().as_secs_f64(), began.elapsed().as_secs_f64());
+            let (passed, took) = (host.elapsed().as_secs_f64(), started_at.elapsed().as_secs_f64());
             format!("ok  {name:<28} {steps:>3} beats, {passed:>6.1} s of its time in {took:.2} s")
         }
         Some(mismatch) => format!("NO  {name}\n{mismatch}"),
@@ -293,7 +294,7 @@ fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliEr
 fn play_to_end(
     player: &mut LessonPlayer,
     host: &mut dyn LessonHost,
-    mut on_passage: impl FnMut(&ShownPart) -> CliResult,
+    mut on_passage: impl FnMut(&ShownLessonPart) -> CliResult,
 ) -> Result<Option<LessonMismatch>, CliError> {
     while let Some(step) = player.play_next(host) {
         match step {
@@ -304,20 +305,20 @@ fn play_to_end(
     Ok(None)
 }
 
-/// A demo by its name or its file.
+/// Finds a lesson by its name or its file.
 fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     let is_file = name.ends_with(".md") || name.contains('/');
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = TextFile::read(Path::new(name)).map_err(|failure| match failure.exit {
+    let page = TextFile::read(Path::new(name)).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
             CliError::new(ExitStatus::NoInput, format!("there is no lesson `{name}`: `kafkarium demos` lists them"))
         }
         _ => failure,
     })?;
     // A file that only names the lesson that has replaced it.
-    if let Some((_, now)) = OLD_NAMES.iter().find(|(old, now)| is_moved(name, &page.text, old, now)) {
+    if let Some((_, now)) = LESSON_ALIASES.iter().find(|(old, now)| is_redirect_stub(name, &page.text, old, now)) {
         return parse_builtin(now)
             .ok_or_else(|| CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`")));
     }
@@ -325,18 +326,18 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
 }
 
 /// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
-fn is_moved(file: &str, text: &str, old: &str, now: &str) -> bool {
+fn is_redirect_stub(file: &str, text: &str, old: &str, new: &str) -> bool {
     Path::new(file).file_stem().is_some_and(|stem| stem == old)
         && !text.starts_with("---")
-        && text.contains(&format!("({now}.md)"))
+        && text.contains(&format!("({new}.md)"))
 }
 
-/// Writes the cluster's answers into the demo's file.
+/// Writes the cluster's output into the lesson's file.
 fn update_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
     let mut host = initial_timeline(&lesson);
-    let mut player = LessonPlayer::updating(Arc::new(lesson));
+    let mut player = LessonPlayer::recording_outputs(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
         return Err(CliError::failed(mismatch));
     }
@@ -352,8 +353,8 @@ fn update_outputs(lesson: Lesson) -> CliResult {
 }
 
 /// Waits for an answer at a terminal, and prints the right one.
-fn ask_question(passage: &ShownPart) -> CliResult {
-    let ShownPart::Question(question) = passage else { return Ok(()) };
+fn ask_question(passage: &ShownLessonPart) -> CliResult {
+    let ShownLessonPart::Question(question) = passage else { return Ok(()) };
     let mut chosen = None;
     if io::stdin().is_terminal() {
         output::print_notice(&lesson::answer_prompt(question));

@@ -8,7 +8,7 @@ use kafkarium_cluster::procfs;
 use std::net::{IpAddr, TcpListener};
 
 /// The next range of `count` free ports after `first`: first and last. Another process can take one at any time.
-pub fn free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
+pub fn find_free_range(listen: IpAddr, first: u16, count: u8) -> Option<(u16, u16)> {
     let count = u16::from(count.max(1));
     // In steps of ten, so that 9092 becomes 9102, which is easy to remember.
     let mut begin = first;
@@ -41,14 +41,14 @@ mod tests {
     fn a_free_range_is_found_beside_what_is_taken() {
         let taken = TcpListener::bind((LOCALHOST, 0)).expect("bound");
         let port = taken.local_addr().expect("an address").port();
-        let (first, last) = free_range(LOCALHOST, port, 3).expect("some are free");
+        let (first, last) = find_free_range(LOCALHOST, port, 3).expect("some are free");
         assert!(last - first == 2 && first > port);
-        assert_eq!(free_range(LOCALHOST, 65_530, 3), None, "ports end");
+        assert_eq!(find_free_range(LOCALHOST, 65_530, 3), None, "ports end");
     }
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn the_holder_of_a_port_is_named() {
+    fn the_owner_of_a_port_is_named() {
         let taken = TcpListener::bind((LOCALHOST, 0)).expect("bound");
         let owner = port_owner(taken.local_addr().expect("an address").port()).expect("this process can see itself");
         assert!(owner.ends_with(&format!("(process {})", std::process::id())), "{owner}");

@@ -13,18 +13,18 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{ProgressTimer, TERMINAL_INTERVAL, format_rate};
-use super::records::{InputFormat, RecordParser, SchemaEncoders, expand_template};
-use super::schemas::SchemaArgs;
-use super::window::SendWindow;
+use super::records::{InputFormat, InputRecordParser, SchemaEncoders, expand_template};
+use super::schemas::RegistryUrlArgs;
+use super::send_window::InFlightWindow;
 use super::{csv_input, input, new_runtime};
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use kafkarium_admin::rights::AccessRight;
+use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
-use kafkarium_command::values::{ByteSize, Rate, Setting, parse_duration, unescape};
+use kafkarium_command::values::{ByteSize, KeyValueArg, RecordRate, parse_duration, unescape};
 use kafkarium_command::{Acks, parse_acks};
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
 use serde_json::json;
@@ -37,11 +37,11 @@ use tokio::sync::mpsc;
 
 /// The most records in flight.
 const IN_FLIGHT_MAX: usize = 20_000;
-/// How long records on their way may take after an interruption.
+/// How long in-flight records may take after an interrupt.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(800);
 /// After this time without an acknowledgement a message gives the reason.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// The longest line that is read, in bytes; no topic takes such a record unless its own limit was raised, and memory has an end.
+/// The longest line that is read, in bytes; no topic takes such a record unless its own limit was raised, and the limit bounds memory.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
 /// `--compression`.
@@ -83,7 +83,7 @@ pub struct ProduceArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
-    schemas: SchemaArgs,
+    schemas: RegistryUrlArgs,
     /// Read records from this file, one per line; - reads standard input
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     file: Option<PathBuf>,
@@ -116,13 +116,13 @@ pub struct ProduceArgs {
     count: Option<u64>,
     /// The highest rate
     #[arg(long, value_name = "N/s", help_heading = "Records")]
-    rate: Option<Rate>,
+    rate: Option<RecordRate>,
     /// The key of records without one; %n is the record's number
     #[arg(long, value_name = "TEXT", help_heading = "Records")]
     key: Option<String>,
     /// A header for every record; repeat the option for more
     #[arg(long, value_name = "KEY=VALUE", help_heading = "Records")]
-    header: Vec<Setting>,
+    header: Vec<KeyValueArg>,
     /// The partition [default: by key; without a key in turn]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..), help_heading = "Records")]
     partition: Option<i32>,
@@ -147,14 +147,14 @@ pub struct ProduceArgs {
 }
 
 /// Where records come from.
-enum RecordInput {
+enum ProduceSource {
     /// Lines of an input, read by a thread of their own.
     Lines(mpsc::Receiver<Result<ProducerRecord, CliError>>),
-    /// Made up: so many are still to come; `None` is without end.
-    Generated { left: Option<u64>, parser: RecordParser },
+    /// Generated records, with the number that remain; `None`: unlimited.
+    Generated { left: Option<u64>, parser: InputRecordParser },
 }
 
-/// What has happened so far.
+/// The counters and in-flight records of a `produce` command.
 #[derive(Default)]
 struct ProduceStats {
     sent: u64,
@@ -165,8 +165,8 @@ struct ProduceStats {
     unconfirmed: u64,
     first_failure: Option<String>,
     input_failure: Option<CliError>,
-    window: SendWindow,
-    /// Records on their way: their size, and since when.
+    window: InFlightWindow,
+    /// The size and the send time of each in-flight record.
     in_flight: BTreeMap<u64, (usize, Instant)>,
     /// The current stall was reported.
     is_stall_reported: bool,
@@ -199,21 +199,22 @@ fn record_size(record: &ProducerRecord) -> usize {
 impl ProduceArgs {
     /// Writes everything, and prints the result.
     pub fn run(&self) -> CliResult {
-        let explained = |failure| self.cluster.explain_missing_acl(failure, AccessRight::to_write(&self.topic), None);
-        self.write_all().map_err(explained)
+        let explained =
+            |failure| self.cluster.explain_missing_acl(failure, RequiredAcl::topic_write(&self.topic), None);
+        self.produce_all().map_err(explained)
     }
 
-    fn write_all(&self) -> CliResult {
-        self.check()?;
+    fn produce_all(&self) -> CliResult {
+        self.validate()?;
         self.cluster.check_writable()?;
-        // Before the cluster is asked for the topic, which makes it.
+        // Before the metadata request, which creates the topic.
         let file = self.input_file().map(input::open).transpose()?;
-        let writers = self.writers()?;
+        let encoders = self.schema_encoders()?;
         self.cluster.ensure_topic(&self.topic, true)?;
-        let parser = self.record_parser(writers, self.bytes_max()?);
+        let parser = self.record_parser(encoders, self.max_message_bytes()?);
         let runtime = new_runtime().map_err(CliError::internal)?;
         let source = self.open_source(file, parser)?;
-        let outcome = runtime.block_on(self.write(source));
+        let outcome = runtime.block_on(self.produce_loop(source));
         // A thread that still waits for a line would keep an orderly end waiting.
         runtime.shutdown_background();
         outcome
@@ -226,7 +227,7 @@ impl ProduceArgs {
 
     /// The largest batch that the topic accepts, if it is known and limits the size of a record: compression makes
     /// batches smaller.
-    fn bytes_max(&self) -> Result<Option<usize>, CliError> {
+    fn max_message_bytes(&self) -> Result<Option<usize>, CliError> {
         if self.compression != CompressionArg::None {
             return Ok(None);
         }
@@ -236,25 +237,25 @@ impl ProduceArgs {
     }
 
     /// The encoders for records with schemas.
-    fn writers(&self) -> Result<SchemaEncoders, CliError> {
+    fn schema_encoders(&self) -> Result<SchemaEncoders, CliError> {
         if self.schema.is_none() && self.key_schema.is_none() {
             return Ok(SchemaEncoders::default());
         }
-        let lexicon = self.schemas.schema_cache(&self.cluster)?.ok_or_else(|| {
+        let cache = self.schemas.schema_cache(&self.cluster)?.ok_or_else(|| {
             CliError::usage(
                 "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry",
             )
         })?;
-        let writer = |subject: &Option<String>| subject.as_ref().map(|subject| lexicon.serializer(subject)).transpose();
+        let writer = |subject: &Option<String>| subject.as_ref().map(|subject| cache.serializer(subject)).transpose();
         Ok(SchemaEncoders {
             key: writer(&self.key_schema).map_err(CliError::failed)?,
             value: writer(&self.schema).map_err(CliError::failed)?,
         })
     }
 
-    fn record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> RecordParser {
-        let header = |header: &Setting| (header.key.clone(), Some(Bytes::from(header.value.clone())));
-        RecordParser {
+    fn record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> InputRecordParser {
+        let header = |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
+        InputRecordParser {
             encoders,
             bytes_max,
             topic: self.topic.clone(),
@@ -269,10 +270,10 @@ impl ProduceArgs {
         }
     }
 
-    /// Whether every option has something to act on.
-    fn check(&self) -> CliResult {
+    /// Fails if an option has no effect with the other options.
+    fn validate(&self) -> CliResult {
         let (is_text, is_csv) = (self.format == InputFormat::Text, self.format == InputFormat::Csv);
-        let idle = [
+        let unused = [
             (
                 "--key-separator",
                 self.key_separator.is_some() && !is_text,
@@ -286,16 +287,16 @@ impl ProduceArgs {
             ),
             ("--object", self.object && !is_csv, "CSV"),
         ];
-        match idle.iter().find(|(_, is_idle, _)| *is_idle) {
+        match unused.iter().find(|(_, is_unused, _)| *is_unused) {
             Some((option, _, of)) => Err(CliError::usage(format!("{option} is for {of}"))),
             None => Ok(()),
         }
     }
 
-    fn open_source(&self, file: Option<File>, parser: RecordParser) -> Result<RecordInput, CliError> {
+    fn open_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceSource, CliError> {
         if self.value.is_some() || self.tombstone || self.size.is_some() || self.count.is_some() {
             let left = self.count.or(if self.rate.is_some() { None } else { Some(1) });
-            return Ok(RecordInput::Generated { left, parser });
+            return Ok(ProduceSource::Generated { left, parser });
         }
         let input: Box<dyn Read + Send> = match file {
             Some(file) => Box::new(file),
@@ -309,12 +310,12 @@ impl ProduceArgs {
         let (send, receive) = mpsc::channel(1_024);
         std::thread::Builder::new()
             .name("input".to_owned())
-            .spawn(move || read_records(input::DecodingReader::new(input), &parser, &send))
+            .spawn(move || read_records(input::BomDecodingReader::new(input), &parser, &send))
             .map_err(CliError::internal)?;
-        Ok(RecordInput::Lines(receive))
+        Ok(ProduceSource::Lines(receive))
     }
 
-    fn generate_record(&self, number: u64, parser: &RecordParser) -> Result<ProducerRecord, CliError> {
+    fn generate_record(&self, number: u64, parser: &InputRecordParser) -> Result<ProducerRecord, CliError> {
         let value = match (&self.value, self.size) {
             (Some(value), _) => expand_template(value, number),
             (None, Some(size)) => {
@@ -333,7 +334,7 @@ impl ProduceArgs {
         Ok(record)
     }
 
-    fn options(&self) -> ProducerOptions {
+    fn producer_options(&self) -> ProducerOptions {
         let acks = match self.acks {
             Acks::All => -1,
             Acks::Leader => 1,
@@ -350,13 +351,13 @@ impl ProduceArgs {
         ProducerOptions { acks, compression, delivery_timeout_ms, ..ProducerOptions::default() }
     }
 
-    async fn write(&self, mut source: RecordInput) -> CliResult {
-        let mut driver = ClientDriver::open(Producer::new(self.options()), self.cluster.connection_config()?);
+    async fn produce_loop(&self, mut source: ProduceSource) -> CliResult {
+        let mut driver = TcpDriver::open(Producer::new(self.producer_options()), self.cluster.connection_config()?);
         let mut stats = ProduceStats::default();
-        let (began, mut progress) = (Instant::now(), ProgressTimer::on_terminal(TERMINAL_INTERVAL));
+        let (started_at, mut progress) = (Instant::now(), ProgressTimer::on_terminal(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
         let is_typed =
-            matches!(source, RecordInput::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
+            matches!(source, ProduceSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
         let mut next_at = tokio::time::Instant::now();
         let mut ended = None;
         let interrupted = tokio::signal::ctrl_c();
@@ -404,13 +405,13 @@ impl ProduceArgs {
             }
         }
         if self.acks == Acks::None && leave_at.is_none() {
-            driver.finish().await;
+            driver.flush_and_close().await;
         }
         let ended = stats.input_failure.take().map_or(ended.unwrap_or(Ok(())), Err);
-        self.print_summary(&stats, began, driver.last_failure(), ended)
+        self.print_summary(&stats, started_at, driver.last_failure(), ended)
     }
 
-    fn send_record(&self, driver: &mut ClientDriver<Producer>, record: ProducerRecord, stats: &mut ProduceStats) {
+    fn send_record(&self, driver: &mut TcpDriver<Producer>, record: ProducerRecord, stats: &mut ProduceStats) {
         let size = record_size(&record);
         let now_ms = driver.now_ms();
         let number = driver.client.send(now_ms, record);
@@ -420,10 +421,10 @@ impl ProduceArgs {
     }
 
     /// Takes waiting records, unless the rate limit has a later time for the next one.
-    fn send_buffered(&self, driver: &mut ClientDriver<Producer>, source: &mut RecordInput, stats: &mut ProduceStats) {
+    fn send_buffered(&self, driver: &mut TcpDriver<Producer>, source: &mut ProduceSource, stats: &mut ProduceStats) {
         while self.rate.is_none() && driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity() {
             let record = match source {
-                RecordInput::Lines(lines) => match lines.try_recv() {
+                ProduceSource::Lines(lines) => match lines.try_recv() {
                     Ok(Ok(record)) => record,
                     // The input has ended with this; what was read before it still goes out.
                     Ok(Err(failure)) => {
@@ -432,8 +433,8 @@ impl ProduceArgs {
                     }
                     Err(_) => return,
                 },
-                RecordInput::Generated { left: Some(0), .. } => return,
-                RecordInput::Generated { left, parser } => {
+                ProduceSource::Generated { left: Some(0), .. } => return,
+                ProduceSource::Generated { left, parser } => {
                     // The next call returns the error.
                     let Ok(record) = self.generate_record(stats.sent, parser) else { return };
                     *left = left.map(|left| left - 1);
@@ -460,7 +461,7 @@ impl ProduceArgs {
             }
             Err(reason) => {
                 stats.failed += 1;
-                // It was in a batch, and no answer came to that.
+                // It was sent in a batch that got no response.
                 stats.unconfirmed += u64::from(matches!(reason, DeliveryError::TimedOut(_)) && delivery.crc.is_some());
                 let at = delivery.partition.as_ref().map(|at| format!("{at}: ")).unwrap_or_default();
                 let message = || match reason {
@@ -491,11 +492,11 @@ impl ProduceArgs {
     fn print_summary(
         &self,
         stats: &ProduceStats,
-        began: Instant,
+        started_at: Instant,
         connection: Option<&str>,
         ended: CliResult,
     ) -> CliResult {
-        let seconds = began.elapsed().as_secs_f64();
+        let seconds = started_at.elapsed().as_secs_f64();
         let size = bytesize::ByteSize(stats.written_bytes);
         output::print_notice(&format!(
             "{} of {} records written to {} ({size}) in {seconds:.1} s",
@@ -524,7 +525,7 @@ impl ProduceArgs {
 /// The next record, once it is due. `None`: there are no more.
 async fn next_record(
     produce: &ProduceArgs,
-    source: &mut RecordInput,
+    source: &mut ProduceSource,
     number: u64,
     due: tokio::time::Instant,
 ) -> Option<Result<ProducerRecord, CliError>> {
@@ -532,19 +533,19 @@ async fn next_record(
         tokio::time::sleep_until(due).await;
     }
     match source {
-        RecordInput::Lines(lines) => lines.recv().await,
-        RecordInput::Generated { left: Some(0), .. } => None,
-        RecordInput::Generated { left, parser } => {
+        ProduceSource::Lines(lines) => lines.recv().await,
+        ProduceSource::Generated { left: Some(0), .. } => None,
+        ProduceSource::Generated { left, parser } => {
             *left = left.map(|left| left - 1);
             Some(produce.generate_record(number, parser))
         }
     }
 }
 
-type RecordSender = mpsc::Sender<Result<ProducerRecord, CliError>>;
+type RecordChannel = mpsc::Sender<Result<ProducerRecord, CliError>>;
 
 /// Reads records until the input ends, a record is invalid, or the receiver has closed.
-fn read_records(input: impl Read, parser: &RecordParser, send: &RecordSender) {
+fn read_records(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) {
     let read = match parser.format {
         InputFormat::Csv => {
             let take = |record| send.blocking_send(Ok(record)).is_ok();
@@ -558,7 +559,7 @@ fn read_records(input: impl Read, parser: &RecordParser, send: &RecordSender) {
     }
 }
 
-fn read_lines(input: impl Read, parser: &RecordParser, send: &RecordSender) -> CliResult {
+fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) -> CliResult {
     let mut input = BufReader::with_capacity(1 << 16, input);
     let (mut line, mut record, mut early) = (Vec::new(), 0, 0_u64);
     for number in 1_u64.. {
@@ -613,7 +614,7 @@ mod tests {
         let read = |input: Box<dyn Read + Send>| {
             let (send, mut receive) = mpsc::channel(10);
             std::thread::scope(|scope| {
-                let parser = scope.spawn(|| read_lines(input, &RecordParser::default(), &send));
+                let parser = scope.spawn(|| read_lines(input, &InputRecordParser::default(), &send));
                 parser.join().expect("it does not panic").map_err(|failure| failure.reason)
             })?;
             let next = receive.try_recv().expect("a record").expect("one that is read");

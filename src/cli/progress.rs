@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_as_exact_as_an_estimate_can_be() {
+    fn an_eta_is_rounded() {
         assert_eq!([3.4, 89.0, 600.0, 11_100.0].map(format_eta), ["3 s", "89 s", "10 min", "3 h 5 min"]);
     }
 }

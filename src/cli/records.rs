@@ -14,7 +14,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::values::parse_timestamp;
 use kafkarium_protocol::batch;
 use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
-use kafkarium_text::{OrderedFields, from_hex};
+use kafkarium_text::{OrderedJsonFields, from_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -33,7 +33,7 @@ pub enum InputFormat {
 
 /// Parses the lines of an input into records, with the defaults for every record.
 #[derive(Debug, Clone, Default)]
-pub struct RecordParser {
+pub struct InputRecordParser {
     pub topic: String,
     /// How a line is read.
     pub format: InputFormat,
@@ -84,12 +84,12 @@ impl SchemaEncoders {
     }
 }
 
-/// A text with the number of its record for `%n`.
+/// Replaces `%n` in a text by the number of its record.
 pub fn expand_template(text: &str, number: u64) -> Bytes {
     Bytes::from(text.replace("%n", &number.to_string()))
 }
 
-impl RecordParser {
+impl InputRecordParser {
     /// The defaults for the record with this number. `timestamp_ms` is the time of records without a timestamp.
     pub fn default_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         ProducerRecord {
@@ -123,11 +123,11 @@ impl RecordParser {
     /// If it is too large for any batch: with its size, the limit and the setting.
     pub fn check_size(&self, record: &ProducerRecord) -> Result<(), String> {
         let size = min_batch_size(record);
-        match self.bytes_max.filter(|most| size > *most) {
+        match self.bytes_max.filter(|limit| size > *limit) {
             None => Ok(()),
-            Some(most) => Err(format!(
+            Some(limit) => Err(format!(
                 "the record has {} bytes, and {} takes {} at most: its setting max.message.bytes",
-                size, self.topic, most
+                size, self.topic, limit
             )),
         }
     }
@@ -138,21 +138,21 @@ impl RecordParser {
         {
             let at = line.windows(separator.len()).position(|window| window == separator);
             let at = at.ok_or_else(|| "no separator between key and value".to_owned())?;
-            record.key = self.unless_null(&line[..at]);
+            record.key = self.nullable_bytes(&line[..at]);
             value = &line[at + separator.len()..];
         }
-        record.value = self.unless_null(value);
+        record.value = self.nullable_bytes(value);
         Ok(())
     }
 
     /// The bytes, unless they mean null.
-    pub fn unless_null(&self, bytes: &[u8]) -> Option<Bytes> {
+    pub fn nullable_bytes(&self, bytes: &[u8]) -> Option<Bytes> {
         let is_null = self.null.as_ref().is_some_and(|null| null.as_bytes() == bytes);
         (!is_null).then(|| Bytes::copy_from_slice(bytes))
     }
 }
 
-/// What a batch of this record alone has at least, in bytes.
+/// The smallest size of a batch with only this record, in bytes.
 fn min_batch_size(record: &ProducerRecord) -> usize {
     /// Lengths and times take one byte or more each.
     const RECORD_LEAST: usize = 7;
@@ -174,7 +174,7 @@ fn from_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
 }
 
 fn read_json(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
-    let OrderedFields(fields) = from_json(input::as_utf8(line)?)?;
+    let OrderedJsonFields(fields) = from_json(input::as_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
             "key" => record.key = json_bytes(field)?,
@@ -213,7 +213,7 @@ fn json_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
 fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
     match value.get().as_bytes().first() {
         Some(b'{') => {
-            let OrderedFields(fields) = from_json(value.get())?;
+            let OrderedJsonFields(fields) = from_json(value.get())?;
             fields.into_iter().map(|(name, value)| Ok((name, json_bytes(value)?))).collect()
         }
         Some(b'[') => from_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
@@ -227,7 +227,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
     if !value.get().starts_with('{') {
         return Ok((name, json_bytes(value)?));
     }
-    match from_json::<OrderedFields<'_>>(value.get())?.0.as_slice() {
+    match from_json::<OrderedJsonFields<'_>>(value.get())?.0.as_slice() {
         [(key, hex)] if key == "hex" => Ok((name, Some(parse_hex(hex)?))),
         _ => Err(wrong()),
     }
@@ -329,8 +329,8 @@ mod tests {
     use kafkarium_protocol::records::Record;
     use proptest::prelude::*;
 
-    fn parser(format: InputFormat) -> RecordParser {
-        RecordParser { topic: "orders".to_owned(), format, ..RecordParser::default() }
+    fn parser(format: InputFormat) -> InputRecordParser {
+        InputRecordParser { topic: "orders".to_owned(), format, ..InputRecordParser::default() }
     }
 
     fn bytes(text: &str) -> Option<Bytes> {
@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn a_record_that_no_batch_takes_is_refused_with_size_and_setting() {
-        let parser = RecordParser { bytes_max: Some(100), ..parser(InputFormat::Text) };
+        let parser = InputRecordParser { bytes_max: Some(100), ..parser(InputFormat::Text) };
         assert!(parser.parse_line(&[b'x'; 32], 0, 0).is_ok());
         assert_eq!(
             parser.parse_line(&[b'x'; 33], 0, 0),
@@ -354,7 +354,7 @@ mod tests {
             plain.parse_line(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
             Ok((None, bytes("a:b"), 5))
         );
-        let keyed = RecordParser { key_separator: Some("::".to_owned()), ..plain };
+        let keyed = InputRecordParser { key_separator: Some("::".to_owned()), ..plain };
         assert_eq!(
             keyed.parse_line(b"k::v::w", 0, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k"), bytes("v::w")))
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_written_as_it_stands() {
+    fn json_values_are_kept_verbatim() {
         let json = parser(InputFormat::Json);
         for value in [
             "12345678901234567890123",
@@ -419,13 +419,13 @@ mod tests {
 
     #[test]
     fn keys_are_numbered_and_the_null_marker_means_null() {
-        let expand_template = RecordParser { key: Some("k%n".to_owned()), ..parser(InputFormat::Text) };
+        let expand_template = InputRecordParser { key: Some("k%n".to_owned()), ..parser(InputFormat::Text) };
         assert_eq!(
             expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
         );
         let (null, key_separator) = (Some("NULL".to_owned()), Some(":".to_owned()));
-        let marked = RecordParser { null, key_separator, ..parser(InputFormat::Text) };
+        let marked = InputRecordParser { null, key_separator, ..parser(InputFormat::Text) };
         let read = |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
         assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));

@@ -7,11 +7,11 @@
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult};
-use super::http::BoundListener;
+use super::http::HttpListener;
 use super::output;
 use super::serve::bind_control;
 use super::signals::shutdown_flag;
-use super::world::{WorldArgs, read_plan};
+use super::world::{SimWorldArgs, read_plan};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::sim::backend::SimBackend;
@@ -43,7 +43,7 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "brokers")]
     plan: Option<PathBuf>,
     #[command(flatten)]
-    world: WorldArgs,
+    world: SimWorldArgs,
     /// The point in time to open
     #[arg(long, value_enum, default_value_t = ReplayStart::Start)]
     at: ReplayStart,
@@ -63,16 +63,16 @@ impl ReplayArgs {
                 (file.options, Some(file.plan), format!("--plan {}", path.display()))
             }
             None => {
-                let seed = self.seed.expect("clap asks for a seed or a plan");
+                let seed = self.seed.expect("clap requires a seed or a plan");
                 (SimOptions::for_seed(seed), None, seed.to_string())
             }
         };
-        let mut stage = InteractiveSim::paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
-        if self.at == ReplayStart::Violation && !stage.show_violation() {
+        let mut sim = InteractiveSim::paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
+        if self.at == ReplayStart::Violation && !sim.show_violation() {
             return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
         run_sim_console(
-            stage,
+            sim,
             &self.console,
             self.socket.as_deref(),
             None,
@@ -86,31 +86,31 @@ pub(super) fn random_seed() -> u64 {
 }
 
 /// Shows a simulated cluster until the user quits, and reports a panic of the run. `socket` is for `kafkarium ctl`,
-/// `http` for other programs, and `again` is the command that repeats the run.
+/// `http` for other programs, and `repro_command` is the command that repeats the run.
 pub(super) fn run_sim_console(
-    stage: InteractiveSim,
+    sim: InteractiveSim,
     console: &ConsoleArgs,
     socket: Option<&Path>,
-    http: Option<BoundListener>,
-    again: &str,
+    http: Option<HttpListener>,
+    repro_command: &str,
 ) -> CliResult {
-    let is_ending = if console.is_plain() { Some(shutdown_flag()?) } else { None };
-    let is_paused = stage.time_to_next_event().is_none();
-    let mut backend = SimBackend::open(stage)?;
+    let shutdown = if console.is_plain() { Some(shutdown_flag()?) } else { None };
+    let is_paused = sim.time_to_next_event().is_none();
+    let mut backend = SimBackend::open(sim)?;
     let _control = socket.map(|path| bind_control(path, backend.api())).transpose()?;
     let http = http.map(|listener| listener.serve(backend.api())).transpose()?;
     if let Some(http) = http.as_ref().filter(|_| console.is_plain()) {
         output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
     }
-    let panic_slot = backend.panic_watch();
-    let result = match is_ending {
-        Some(is_ending) => console.run_plain(&mut backend, &is_ending, is_paused),
+    let panic_slot = backend.panic_handle();
+    let result = match shutdown {
+        Some(shutdown) => console.run_plain(&mut backend, &shutdown, is_paused),
         None => run::run(LessonBackend::new(backend), console.options()).map(|_| ()).map_err(CliError::from),
     };
     match panic_slot.message() {
         None => result,
         Some(panic) => {
-            Err(CliError::failed(format!("the simulated run panicked: {panic}\nit runs again with: {again}")))
+            Err(CliError::failed(format!("the simulated run panicked: {panic}\nit runs again with: {repro_command}")))
         }
     }
 }

@@ -18,7 +18,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
 use kafkarium_net::topic_lock::{TopicLock, TopicLockError};
 use kafkarium_net::wall_ms;
-use kafkarium_workload::transfer::resend::{self, ResendOptions, ResendPartition, ResendStats, ResentRecord};
+use kafkarium_workload::transfer::resend::{self, ResendOptions, ResendPartitionState, ResendStats, ResentRecord};
 use kafkarium_workload::transfer::{TRANSACTION_TIMEOUT_MS, TransferOutcome};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -67,10 +67,10 @@ pub struct ResendArgs {
 }
 
 impl ResendArgs {
-    /// Sends what there is now.
+    /// Resends the dead letters up to the current end offsets.
     pub fn run(&self) -> CliResult {
-        let query = record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
-        let query = query.map_err(CliError::usage)?;
+        let filter = record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
+        let filter = filter.map_err(CliError::usage)?;
         if !self.dry_run {
             self.cluster.check_writable()?;
         }
@@ -85,11 +85,11 @@ impl ResendArgs {
         }
         let partitions = |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
         let options = ResendOptions {
-            access: self.cluster.connection_config()?,
+            connection: self.cluster.connection_config()?,
             from: self.topic.clone(),
             group: self.group.clone(),
             transactional_id: format!("{}-{}", self.group, self.topic),
-            query,
+            filter,
             to: self.to.clone(),
             keeps_headers: self.keep_headers,
             max_records: self.max.unwrap_or(u64::MAX),
@@ -106,18 +106,19 @@ impl ResendArgs {
         self.print_summary(&stats, &by_topic)
     }
 
-    /// What was sent before of each partition, and how far it goes now.
-    fn partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartition>, CliError> {
+    /// The records already resent from each partition, and its current end offset.
+    fn partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartitionState>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets =
             |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(CliError::failed);
         let (starts, ends) = (list_offsets(OffsetSpec::Earliest)?, list_offsets(OffsetSpec::LastStable)?);
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
-        let notes = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.transport()?)
+        let committed = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.transport()?)
             .map_err(CliError::failed)?;
-        let notes = notes.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
-        let lane = |(at, start): (TopicPartition, i64)| {
-            let known = notes.get(&at).map_or_else(
+        let committed =
+            committed.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
+        let resend_partition = |(at, start): (TopicPartition, i64)| {
+            let known = committed.get(&at).map_or_else(
                 || Some(ProcessedOffsets::default()),
                 |(offset, note)| ProcessedOffsets::new(*offset, note),
             );
@@ -130,13 +131,13 @@ impl ResendArgs {
             // What is gone does not wait any more.
             done.add(0, start);
             let end = ends.get(&at).copied().unwrap_or(start);
-            Ok((at, ResendPartition { done, end }))
+            Ok((at, ResendPartitionState { done, end }))
         };
-        starts.into_iter().map(lane).collect()
+        starts.into_iter().map(resend_partition).collect()
     }
 
     /// A lock, so that no other process sends dead letters of the topic.
-    fn claim(&self) -> Result<TopicLock, CliError> {
+    fn acquire_lock(&self) -> Result<TopicLock, CliError> {
         let starts = topic_copy::list_offsets(
             std::slice::from_ref(&self.topic),
             OffsetSpec::Earliest,
@@ -152,7 +153,7 @@ impl ResendArgs {
     }
 
     fn send(&self, options: &ResendOptions, by_topic: &mut BTreeMap<String, u64>) -> Result<ResendStats, CliError> {
-        let is_ending = shutdown_flag().map_err(CliError::internal)?;
+        let shutdown = shutdown_flag().map_err(CliError::internal)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
         let mut closed = None;
         let mut on_sent = |sent: &ResentRecord| {
@@ -169,19 +170,19 @@ impl ResendArgs {
             is_open
         };
         let mut stats = ResendStats::default();
-        let mut claim = None;
+        let mut lock = None;
         for attempt in 1.. {
             if !self.dry_run {
-                if !claim.as_ref().is_some_and(TopicLock::is_held) {
-                    claim = Some(self.claim()?);
+                if !lock.as_ref().is_some_and(TopicLock::is_held) {
+                    lock = Some(self.acquire_lock()?);
                 }
                 // An earlier process may still have a transaction open.
-                let mut remote = self.cluster.transport()?;
-                topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut remote)
+                let mut transport = self.cluster.transport()?;
+                topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut transport)
                     .map_err(CliError::failed)?;
             }
-            let lanes = self.partition_states()?;
-            match runtime.block_on(resend::run(options, claim.as_ref(), lanes, &mut stats, &is_ending, &mut on_sent)) {
+            let states = self.partition_states()?;
+            match runtime.block_on(resend::run(options, lock.as_ref(), states, &mut stats, &shutdown, &mut on_sent)) {
                 TransferOutcome::Done => break,
                 TransferOutcome::Interrupted => {
                     let message = "interrupted: the same command sends the others".to_owned();

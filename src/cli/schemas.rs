@@ -5,14 +5,14 @@
 use super::connection::ConnectionArgs;
 use super::exit::CliError;
 use clap::Args;
-use kafkarium_net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 
 /// The option that names a schema registry.
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
-pub struct SchemaArgs {
+pub struct RegistryUrlArgs {
     /// Decode and encode records with the schemas of this registry [default: schema.registry.url of the cluster's
     /// configuration; without URL: http://localhost:8081]
     #[arg(long, value_name = "URL", num_args = 0..=1, default_missing_value = "http://localhost:8081")]
@@ -20,29 +20,29 @@ pub struct SchemaArgs {
     schema_registry: Option<String>,
 }
 
-impl SchemaArgs {
-    /// How a cluster is reached, with the registry that was named.
+impl RegistryUrlArgs {
+    /// The connection configuration of a cluster, with the registry of this option.
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
     pub fn connection_config(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
-        let mut access = cluster.connection_config()?;
+        let mut config = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
-            let named = RegistryConfig::from_url(url).map_err(CliError::usage)?;
-            let known = access.registry.as_ref().and_then(|known| known.as_ref().ok());
+            let named = SchemaRegistryConfig::from_url(url).map_err(CliError::usage)?;
+            let known = config.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.
             let is_known = known.is_some_and(|known| known.url == named.url && named.authorization.is_none());
             if !is_known {
-                access.registry = Some(Ok(Arc::new(named)));
+                config.registry = Some(Ok(Arc::new(named)));
             }
         }
-        match access.registry {
+        match config.registry {
             Some(Err(reason)) => Err(CliError::config(reason)),
-            _ => Ok(access),
+            _ => Ok(config),
         }
     }
 
-    /// Who knows the schemas of a cluster's records; `None`: nobody has said where they are.
+    /// The schema cache for a cluster's records; `None` if no registry is configured.
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.

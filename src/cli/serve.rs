@@ -4,17 +4,17 @@
 //!
 //! Not here: the format of events (`kafkarium_cluster::live::events`) and the console (`up`).
 
-use super::buffered_output::BufferedOutput;
+use super::buffered_output::BackgroundWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::host::HostArgs;
-use super::ready::ReadyFile;
+use super::host::LiveClusterArgs;
+use super::ready_file::ReadyFile;
 use super::signals::shutdown_flag;
 use super::{output, ports};
 use clap::Args;
-use kafkarium_cluster::control_socket::ControlServer;
+use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{ClusterEventKind, HostEvent, LiveCluster, StartError};
+use kafkarium_cluster::live::{ClusterEventSource, ClusterStartError, HostEvent, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -40,7 +40,7 @@ const CHUNK_BYTES: usize = 1 << 16;
 #[command(args_override_self = true)]
 pub struct ServeArgs {
     #[command(flatten)]
-    host: HostArgs,
+    host: LiveClusterArgs,
     /// Stop when standard input closes, so that the cluster ends with the process that has started it
     #[arg(long, help_heading = "Control")]
     end_with_stdin: bool,
@@ -49,15 +49,15 @@ pub struct ServeArgs {
 /// A running cluster and the socket for its commands.
 pub struct HostedCluster {
     pub cluster: LiveCluster,
-    http: Option<HttpServer>,
+    http_server: Option<HttpServer>,
     registry: Option<HttpServer>,
-    _control: ControlServer,
+    _control: ControlSocketServer,
 }
 
 impl HostedCluster {
     /// Where HTTP is answered, if it is.
-    pub fn http(&self) -> Option<String> {
-        self.http.as_ref().map(HttpServer::url)
+    pub fn http_server(&self) -> Option<String> {
+        self.http_server.as_ref().map(HttpServer::url)
     }
 
     /// Where its schema registry is, if it has one.
@@ -66,70 +66,70 @@ impl HostedCluster {
     }
 
     /// The addresses besides the bootstrap servers, each after a comma.
-    pub fn extra_addresses_text(&self) -> String {
-        let http = self.http().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
+    pub fn format_extra_addresses(&self) -> String {
+        let http = self.http_server().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
         let registry = self.registry().map(|url| format!(", schema registry at {url}")).unwrap_or_default();
         let secured = self
-            .secured()
+            .secure_bootstrap()
             .map(|(servers, folder)| format!(", secured at {servers} with the settings in {}", folder.display()));
         http + &registry + &secured.unwrap_or_default()
     }
 
     /// Where secured clients connect, and the folder with their settings, if there are any.
-    pub fn secured(&self) -> Option<(String, PathBuf)> {
+    pub fn secure_bootstrap(&self) -> Option<(String, PathBuf)> {
         self.cluster.secure_endpoint()
     }
 
     /// The lines of the ready file.
-    pub fn addresses(&self) -> Vec<String> {
-        [Some(self.cluster.bootstrap_servers()), self.http(), self.registry()].into_iter().flatten().collect()
+    pub fn ready_file_lines(&self) -> Vec<String> {
+        [Some(self.cluster.bootstrap_servers()), self.http_server(), self.registry()].into_iter().flatten().collect()
     }
 }
 
-/// Starts a cluster for a verb of the command line, with its control socket.
+/// Starts a cluster for a command of the command line, with its control socket.
 ///
 /// # Errors
 /// If a port or the data are taken, or a setting is wrong: each with what the user can do.
-pub fn start_cluster(args: &HostArgs, options: ClusterOptions) -> Result<HostedCluster, CliError> {
-    let (listener, for_schemas) = (args.http.bind()?, args.registry.bind(&args.http)?);
+pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<HostedCluster, CliError> {
+    let (listener, registry_listener) = (args.http.bind()?, args.registry.bind(&args.http)?);
     let mut data = DataDir::open(&options.data_location).map_err(CliError::from)?;
     let socket = args.socket.clone().unwrap_or_else(|| data.default_socket());
     // The file can be read in another folder.
-    data.record_holder(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
+    data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
     let cluster = LiveCluster::start(options, data).map_err(start_error)?;
     let control = bind_control(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
-    let http =
+    let http_server =
         listener.map(|listener| listener.serve_cluster(&cluster)).transpose().inspect_err(|_| cluster.shut_down())?;
-    let registry = for_schemas.map(|listener| listener.serve_schemas(&cluster)).transpose();
+    let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let registry = registry.inspect_err(|_| cluster.shut_down())?;
-    Ok(HostedCluster { cluster, http, registry, _control: control })
+    Ok(HostedCluster { cluster, http_server, registry, _control: control })
 }
 
 /// Listens for the commands of other processes.
 ///
 /// # Errors
 /// If there can be no socket, or another process has it.
-pub fn bind_control(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlServer, CliError> {
+pub fn bind_control(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlSocketServer, CliError> {
     let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
-    ControlServer::bind(socket, executor).map_err(failed)
+    ControlSocketServer::bind(socket, executor).map_err(failed)
 }
 
-fn start_error(error: StartError) -> CliError {
+fn start_error(error: ClusterStartError) -> CliError {
     match &error {
-        StartError::PortInUse { address, free, port_count: needed, .. } => {
+        ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();
             // The same ports that the console's page offers.
             let count = u8::try_from(*needed).unwrap_or(u8::MAX);
-            let free = ports::free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
-            let holder = ports::port_owner(port).map(|process| format!(" by {process}")).unwrap_or_default();
-            let reason = format!("port {port} is in use{holder}; free ports begin at {free}: --port {free}");
+            let free = ports::find_free_range(address.ip(), port, count).map_or(*free, |(first, _)| first);
+            let owner = ports::port_owner(port).map(|process| format!(" by {process}")).unwrap_or_default();
+            let reason = format!("port {port} is in use{owner}; free ports begin at {free}: --port {free}");
             CliError::new(ExitStatus::PortInUse, reason)
         }
-        StartError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
+        ClusterStartError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
             CliError::new(ExitStatus::PortInUse, error.to_string())
         }
-        StartError::Setting { .. } | StartError::Settings(_) => CliError::usage(error),
+        ClusterStartError::Setting { .. } | ClusterStartError::Settings(_) => CliError::usage(error),
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }
 }
@@ -138,18 +138,18 @@ impl ServeArgs {
     /// Runs until a signal comes.
     pub fn run(&self) -> CliResult {
         let options = self.host.options(false)?;
-        let is_ending = shutdown_flag()?;
+        let shutdown = shutdown_flag()?;
         if self.end_with_stdin {
-            end_with_stdin(Arc::clone(&is_ending))?;
+            end_with_stdin(Arc::clone(&shutdown))?;
         }
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = start_cluster(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let output = BufferedOutput::open(escape::stdout(), Arc::clone(&is_ending))?;
-        let mut printer = EventPrinter { cluster, output, last: 0, lines: JsonEventEncoder::default() };
-        let ready_event = await_ready(cluster, &mut printer, &is_ending);
-        if ready_event.is_err() || is_ending.load(Ordering::Acquire) {
+        let output = BackgroundWriter::open(escape::stdout(), Arc::clone(&shutdown))?;
+        let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
+        let ready_event = await_ready(cluster, &mut printer, &shutdown);
+        if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
             cluster.shut_down();
             return ready_event;
         }
@@ -157,21 +157,21 @@ impl ServeArgs {
         cluster.create_users().map_err(CliError::failed)?;
         cluster.restore_preferred_leaders();
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
-        for (name, url) in [("http", hosted.http()), ("schema_registry", hosted.registry())] {
+        for (name, url) in [("http", hosted.http_server()), ("schema_registry", hosted.registry())] {
             if let Some(url) = url {
                 ready_event[name] = json!(url);
             }
         }
-        if let Some((servers, folder)) = hosted.secured() {
+        if let Some((servers, folder)) = hosted.secure_bootstrap() {
             ready_event["secure"] = json!({ "bootstrap_servers": servers, "folder": folder });
         }
-        output::print_notice(&format!("kafkarium: ready at {bootstrap}{}", hosted.extra_addresses_text()));
+        output::print_notice(&format!("kafkarium: ready at {bootstrap}{}", hosted.format_extra_addresses()));
         if let Some(ready) = &ready {
-            ready.write(&hosted.addresses(), hosted.secured())?;
+            ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap())?;
         }
         printer.print_line(&ready_event);
         let mut version = 0;
-        while !is_ending.load(Ordering::Acquire) {
+        while !shutdown.load(Ordering::Acquire) {
             printer.print_new();
             version = cluster.wait_for_change(version, POLL_INTERVAL);
         }
@@ -182,17 +182,17 @@ impl ServeArgs {
 }
 
 /// Stops the cluster when standard input closes. Its content does not matter.
-fn end_with_stdin(is_ending: Arc<AtomicBool>) -> io::Result<()> {
+fn end_with_stdin(shutdown: Arc<AtomicBool>) -> io::Result<()> {
     let wait = move || {
         // An input that cannot be read has ended, too.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        is_ending.store(true, Ordering::Release);
+        shutdown.store(true, Ordering::Release);
     };
     std::thread::Builder::new().name("stdin".to_owned()).spawn(wait).map(|_| ())
 }
 
 /// Waits until the cluster is ready or has to stop, and prints events meanwhile.
-fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, is_ending: &AtomicBool) -> CliResult {
+fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &AtomicBool) -> CliResult {
     let (mut until, mut version) = (Instant::now() + READY_TIMEOUT, 0);
     loop {
         let ready = cluster.wait_ready(POLL_INTERVAL);
@@ -208,7 +208,7 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, is_ending: &At
             Err(error) if error.is_final || Instant::now() >= until => {
                 return Err(CliError::failed(format!("the brokers did not become ready: {error}")));
             }
-            Err(_) if !is_ending.load(Ordering::Acquire) => {}
+            Err(_) if !shutdown.load(Ordering::Acquire) => {}
             _ => return Ok(()),
         }
     }
@@ -217,10 +217,10 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, is_ending: &At
 /// Prints events as lines. It continues without a reader.
 struct EventPrinter<'a> {
     cluster: &'a LiveCluster,
-    output: BufferedOutput,
-    /// The last fact written.
-    last: u64,
-    lines: JsonEventEncoder,
+    output: BackgroundWriter,
+    /// The number of the last printed event.
+    last_event: u64,
+    encoder: JsonEventEncoder,
 }
 
 impl EventPrinter<'_> {
@@ -233,14 +233,14 @@ impl EventPrinter<'_> {
         if !self.output.has_capacity() {
             return;
         }
-        let (events, has_gap) = self.cluster.events_after(self.last);
+        let (events, has_gap) = self.cluster.events_after(self.last_event);
         if has_gap {
             self.print_line(&json!({ "event": "gap" }));
         }
-        let EventPrinter { cluster, output, last, lines } = self;
+        let EventPrinter { cluster, output, last_event, encoder } = self;
         // Many at once: each time the writing thread wakes up.
         let mut written = Vec::new();
-        lines.encode(cluster, &events, |event, line| {
+        encoder.encode(cluster, &events, |event, line| {
             if written.len() >= CHUNK_BYTES {
                 output.push(&written);
                 written.clear();
@@ -248,8 +248,8 @@ impl EventPrinter<'_> {
                     return false;
                 }
             }
-            *last = event.number;
-            if let ClusterEventKind::Host(HostEvent::Warning { text }) = &event.kind {
+            *last_event = event.number;
+            if let ClusterEventSource::Host(HostEvent::Warning { text }) = &event.kind {
                 output::print_notice(&format!("kafkarium: warning: {text}"));
             }
             if let Some(line) = line {

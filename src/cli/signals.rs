@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Wrappers pass on what the terminal has sent already: within so long it is the same signal.
+/// Wrappers forward a signal that the terminal has already sent: a second one within this time is a duplicate.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 
 /// Becomes true when the process is asked to end.
@@ -20,8 +20,8 @@ const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 /// # Errors
 /// If the operating system gives no thread or no signal handler.
 pub fn shutdown_flag() -> io::Result<Arc<AtomicBool>> {
-    let is_ending = Arc::new(AtomicBool::new(false));
-    let flag = Arc::clone(&is_ending);
+    let shutdown = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&shutdown);
     let runtime = new_runtime()?;
     let context = runtime.enter();
     let mut terminate = signal(SignalKind::terminate())?;
@@ -52,10 +52,10 @@ pub fn shutdown_flag() -> io::Result<Arc<AtomicBool>> {
             }
         });
     })?;
-    Ok(is_ending)
+    Ok(shutdown)
 }
 
-/// Whether the process was started to ignore the end of its terminal.
+/// Whether the process was started with SIGHUP ignored, as by `nohup`.
 fn ignores_hangup() -> bool {
     match std::fs::read_to_string("/proc/self/status") {
         Ok(status) => is_hangup_ignored(&status),

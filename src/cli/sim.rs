@@ -3,12 +3,12 @@
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::progress::ProgressTimer;
-use crate::cli::world::{WorldArgs, read_plan};
+use crate::cli::world::{SimWorldArgs, read_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
 use kafkarium_cluster::sim::run::mutants::SEEDS_MAX;
-use kafkarium_cluster::sim::run::plan_file::PlanFile;
-use kafkarium_cluster::sim::run::{self, RunReport, SimOptions, shrink};
+use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
+use kafkarium_cluster::sim::run::{self, SimOptions, SimRunReport, shrink};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_observer::ledger;
 use std::collections::BTreeMap;
@@ -41,7 +41,7 @@ pub struct SimArgs {
     #[arg(long, value_name = "S")]
     pub seed: Option<u64>,
     #[command(flatten)]
-    world: WorldArgs,
+    world: SimWorldArgs,
     /// Run each seed twice, and compare the hashes of both runs
     #[arg(long)]
     pub twice: bool,
@@ -97,7 +97,7 @@ impl SimArgs {
     }
 
     fn options(&self, seed: u64) -> SimOptions {
-        self.world.apply_to(SimOptions { log: self.log, ..SimOptions::for_seed(seed) })
+        self.world.apply_to(SimOptions { prints_trace: self.log, ..SimOptions::for_seed(seed) })
     }
 
     /// Runs seeds until a planted bug is found, and keeps the run that shows it.
@@ -117,8 +117,8 @@ impl SimArgs {
     /// Runs the plan of a file.
     fn run_plan(&self, path: &Path) -> CliResult {
         let mut file = read_plan(path)?;
-        file.options = self.world.apply_to(SimOptions { log: self.log, ..file.options });
-        let report = file.to_run().finish();
+        file.options = self.world.apply_to(SimOptions { prints_trace: self.log, ..file.options });
+        let report = file.to_run().into_report();
         let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.trace_lines);
         text.push_str(&format_counts(&report.counts));
         if file.options.may_lose_records {
@@ -135,15 +135,15 @@ impl SimArgs {
         Err(CliError::failed(format!("{path}: {} is broken", failure.violation.rule)))
     }
 
-    /// Shrinks the plan of a run if that was asked for, and writes it where it was asked for.
-    fn save_plan(&self, mut file: PlanFile, broken: Option<&'static str>) -> CliResult {
-        file.options.log = false;
-        if let Some(rule) = broken.filter(|_| self.shrink) {
+    /// Shrinks the plan of a run and writes it, as the options request.
+    fn save_plan(&self, mut file: FaultPlanFile, violated_rule: Option<&'static str>) -> CliResult {
+        file.options.prints_trace = false;
+        if let Some(rule) = violated_rule.filter(|_| self.shrink) {
             let fails = |plan: &_| shrink::broken_rule(file.options, plan) == Some(rule);
-            let began = Instant::now();
+            let started_at = Instant::now();
             let (small, tries) = shrink::shrink(&file.plan, SHRINK_TRIES_MAX, fails);
             let (before, after) = (file.plan.faults.len(), small.faults.len());
-            let seconds = began.elapsed().as_secs_f64();
+            let seconds = started_at.elapsed().as_secs_f64();
             file.plan = small;
             let message = format!("{after} of {before} faults are needed ({tries} runs, {seconds:.1} s):\n");
             output::print_text(&(message + &file.to_text()))?;
@@ -155,17 +155,20 @@ impl SimArgs {
             write(path, file.to_text())?;
         }
         if let Some(path) = &self.emit_demo {
-            write(path, file.to_lesson(&file.to_run().finish()))?;
+            write(path, file.to_lesson(&file.to_run().into_report()))?;
         }
         Ok(())
     }
 
-    /// What was asked for about the first seed that failed, or the only one that ran.
-    fn save_seed(&self, seed: u64, broken: Option<&'static str>) -> CliResult {
+    /// Shrinks and saves the first failing seed, or the only one, as the options request.
+    fn save_seed(&self, seed: u64, violated_rule: Option<&'static str>) -> CliResult {
         if !self.shrink && self.emit_plan.is_none() && self.emit_demo.is_none() {
             return Ok(());
         }
-        self.save_plan(PlanFile::from_seed(SimOptions { log: false, ..self.options(seed) }), broken)
+        self.save_plan(
+            FaultPlanFile::from_seed(SimOptions { prints_trace: false, ..self.options(seed) }),
+            violated_rule,
+        )
     }
 
     fn jobs(&self) -> usize {
@@ -182,7 +185,7 @@ impl SimArgs {
     }
 }
 
-/// What happened in runs, one kind a line.
+/// Formats the event counts of runs, one kind per line.
 fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
     let mut text = String::new();
     for (what, count) in counts {
@@ -191,10 +194,10 @@ fn format_counts(counts: &BTreeMap<&'static str, u64>) -> String {
     text
 }
 
-/// What became of the clients' records, where some may be lost.
-fn format_ledger(account: &ledger::LedgerReport) -> String {
-    let counts = &account.counts;
-    let lost = match &account.lost {
+/// Formats the ledger's counts of the clients' records, for runs that may lose some.
+fn format_ledger(report: &ledger::LedgerReport) -> String {
+    let counts = &report.counts;
+    let lost = match &report.lost {
         None => "none lost".to_owned(),
         Some(loss) => {
             let (count, partition, first, last) = (loss.count, &loss.partition, loss.first_offset, loss.last_offset);
@@ -204,7 +207,7 @@ fn format_ledger(account: &ledger::LedgerReport) -> String {
     format!("{} records acknowledged, {} readable, {lost}\n", counts.acked, counts.readable)
 }
 
-/// What came of all runs so far.
+/// The totals of all runs so far.
 #[derive(Default)]
 struct SimSummary {
     counts: BTreeMap<&'static str, u64>,
@@ -220,7 +223,7 @@ struct SimSummary {
 
 impl SimSummary {
     /// Adds a run, and prints its failure; `is_deterministic`: a second run was the same.
-    fn add(&mut self, args: &SimArgs, report: &RunReport, is_deterministic: bool) -> CliResult {
+    fn add_run(&mut self, args: &SimArgs, report: &SimRunReport, is_deterministic: bool) -> CliResult {
         self.done += 1;
         self.last = report.seed;
         self.virtual_ms += report.virtual_ms;
@@ -246,17 +249,17 @@ impl SimSummary {
     }
 
     /// The summary.
-    fn to_text(&self, began: Instant) -> String {
-        let seconds = began.elapsed().as_secs_f64();
-        let a_minute = f64::from(u32::try_from(self.done).unwrap_or(u32::MAX)) * 60.0 / seconds;
-        let a_second = f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
+    fn to_text(&self, started_at: Instant) -> String {
+        let seconds = started_at.elapsed().as_secs_f64();
+        let per_minute = f64::from(u32::try_from(self.done).unwrap_or(u32::MAX)) * 60.0 / seconds;
+        let per_second = f64::from(u32::try_from(self.virtual_ms / 1_000).unwrap_or(u32::MAX)) / seconds;
         let (done, acked, hash) = (self.done, self.acked, self.hash);
         let verdict = match self.failed.len() {
             0 => "every rule held".to_owned(),
             count => format!("{count} seeds failed: {:?}", self.failed),
         };
         format!(
-            "{}{done} seeds in {seconds:.1} s, {a_minute:.0} a minute, {a_second:.0} virtual seconds a second, \
+            "{}{done} seeds in {seconds:.1} s, {per_minute:.0} a minute, {per_second:.0} virtual seconds a second, \
              {acked} batches acknowledged, hash {hash:016x}\n{verdict}",
             format_counts(&self.counts)
         )
@@ -267,7 +270,7 @@ impl SimSummary {
 fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
     let first = args.seed.unwrap_or(1);
     let count = args.seeds.unwrap_or(if args.seed.is_some() { 1 } else { SEEDS_DEFAULT });
-    let began = Instant::now();
+    let started_at = Instant::now();
     let next = AtomicU64::new(first);
     let mut summary = SimSummary::default();
     std::thread::scope(|scope| {
@@ -277,7 +280,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= first.saturating_add(count) || sender.send(run_one(args, seed)).is_err() {
+                    if seed >= first.saturating_add(count) || sender.send(run_seed(args, seed)).is_err() {
                         return;
                     }
                 }
@@ -289,7 +292,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
                 output::clear_progress();
             }
-            summary.add(args, &report, is_deterministic)?;
+            summary.add_run(args, &report, is_deterministic)?;
             progress.update(|elapsed| {
                 let (done, failed) = (summary.done, summary.failed.len());
                 let left = count.saturating_sub(done) * elapsed.as_secs() / done.max(1);
@@ -301,16 +304,16 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
     })?;
     summary.failed.sort();
     summary.failed.dedup_by_key(|(seed, _)| *seed);
-    output::print_text(&summary.to_text(began))?;
+    output::print_text(&summary.to_text(started_at))?;
     Ok(summary)
 }
 
 /// Reports in the order of their seeds, whichever is done first.
 fn sort_by_seed(
     first: u64,
-    reports: impl IntoIterator<Item = (RunReport, bool)>,
-) -> impl Iterator<Item = (RunReport, bool)> {
-    let mut early: BTreeMap<u64, (RunReport, bool)> = BTreeMap::new();
+    reports: impl IntoIterator<Item = (SimRunReport, bool)>,
+) -> impl Iterator<Item = (SimRunReport, bool)> {
+    let mut early: BTreeMap<u64, (SimRunReport, bool)> = BTreeMap::new();
     let mut next = first;
     reports.into_iter().flat_map(move |(report, is_deterministic)| {
         early.insert(report.seed, (report, is_deterministic));
@@ -324,7 +327,7 @@ fn sort_by_seed(
 }
 
 /// Runs a seed, or twice; whether both runs were the same.
-fn run_one(args: &SimArgs, seed: u64) -> (RunReport, bool) {
+fn run_seed(args: &SimArgs, seed: u64) -> (SimRunReport, bool) {
     let report = run::run(args.options(seed));
     let is_deterministic = !args.twice || run::run(args.options(seed)).hash == report.hash;
     (report, is_deterministic)

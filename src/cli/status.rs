@@ -2,7 +2,7 @@
 //!
 //! Not here: what counts as healthy (`hosts::attached`).
 
-use super::attach::{self, PollArgs};
+use super::attach::{self, RequestBudgetArgs};
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
@@ -17,7 +17,7 @@ pub struct StatusArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
-    looks: PollArgs,
+    looks: RequestBudgetArgs,
     /// The timeout for the brokers' responses
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
     #[arg(value_parser = kafkarium_command::values::parse_duration)]
@@ -30,7 +30,7 @@ pub struct StatusArgs {
 impl StatusArgs {
     /// Checks the cluster once and prints the result.
     pub fn run(&self) -> CliResult {
-        let cluster = attach::open_attached(&self.cluster, None, self.looks.budget, false)?;
+        let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, false)?;
         cluster.wait_for_brokers(self.within);
         let (health, reply) = cluster.status();
         match (&reply, self.output) {

@@ -2,8 +2,8 @@
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::host::HostArgs;
-use super::ready::ReadyFile;
+use super::host::LiveClusterArgs;
+use super::ready_file::ReadyFile;
 use super::serve::HostedCluster;
 use super::signals::shutdown_flag;
 use super::{output, ports, replay, serve};
@@ -14,7 +14,7 @@ use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{Command, Reply};
-use kafkarium_tui::screens::error_pages::{PortChoice, PortInUse};
+use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUsePage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -49,7 +49,7 @@ const SIM_CONFLICTS: [&str; 14] = [
 #[derive(Debug, Clone, Args)]
 pub struct UpArgs {
     #[command(flatten)]
-    host: HostArgs,
+    host: LiveClusterArgs,
     /// Simulate the cluster: virtual time, network and disks, without ports and files. For `ctl` use --socket
     #[arg(long, help_heading = "Simulation", conflicts_with_all = SIM_CONFLICTS)]
     sim: bool,
@@ -63,17 +63,17 @@ pub struct UpArgs {
     console: ConsoleArgs,
 }
 
-/// Lets the users of a secured cluster in, and writes the ready file, beside the console when the brokers serve: they may take long to recover their
+/// Creates the users of a secured cluster, and writes the ready file, beside the console when the brokers serve: they may take long to recover their
 /// logs, or have a slow clock.
-fn announce_when_ready(hosted: &HostedCluster, ready: Option<&ReadyFile>, is_over: &Receiver<()>) {
+fn announce_when_ready(hosted: &HostedCluster, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
     let cluster = &hosted.cluster;
-    while is_over.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.is_partial()) {
             cluster.wait_for_leaders();
             // The console shows why, if they cannot be let in.
             let _ = cluster.create_users();
             // That it can be written was tried before.
-            let _ = ready.map(|ready| ready.write(&hosted.addresses(), hosted.secured()));
+            let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap()));
             return;
         }
     }
@@ -84,15 +84,15 @@ impl UpArgs {
     pub fn run(&self) -> CliResult {
         let console = self.console.options();
         if self.sim {
-            return self.simulate();
+            return self.run_simulated();
         }
-        let is_ending = if self.console.is_plain() { shutdown_flag()? } else { Arc::default() };
+        let shutdown = if self.console.is_plain() { shutdown_flag()? } else { Arc::default() };
         let mut options = self.host.options(!self.empty)?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = loop {
             match serve::start_cluster(&self.host, options.clone()) {
                 Ok(hosted) => break hosted,
-                Err(failure) if failure.exit == ExitStatus::PortInUse && !self.console.is_plain() => {
+                Err(failure) if failure.status == ExitStatus::PortInUse && !self.console.is_plain() => {
                     match self.prompt_for_port(&options, &console, failure)? {
                         Some(first_port) => options.first_port = first_port,
                         None => return Ok(()),
@@ -105,16 +105,18 @@ impl UpArgs {
         if let Some(warning) = options.open_plaintext_warning() {
             output::print_notice(&format!("kafkarium: warning: {warning}"));
         }
-        if let Some(also) = hosted.extra_addresses_text().strip_prefix(", ").filter(|_| self.console.is_plain()) {
+        if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_plain()) {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
         let is_ready = cluster.wait_ready(READY_TIMEOUT).err().is_none_or(|error| error.is_partial());
-        let must_announce = ready.is_some() || hosted.secured().is_some();
+        let must_announce = ready.is_some() || hosted.secure_bootstrap().is_some();
         if must_announce && is_ready {
             cluster.wait_for_leaders();
             cluster.create_users().map_err(CliError::failed)?;
-            ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.addresses(), hosted.secured()))?;
+            ready
+                .as_ref()
+                .map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap()))?;
         }
         cluster.restore_preferred_leaders();
         let mut backend = LiveBackend::open(cluster)?;
@@ -124,13 +126,13 @@ impl UpArgs {
         let hosted = &hosted;
         let ended = thread::scope(|scope| {
             // Dropped with the console, however that ends.
-            let (_open, is_over) = mpsc::channel::<()>();
+            let (_open, stopped) = mpsc::channel::<()>();
             if must_announce && !is_ready {
                 let ready = ready.as_ref();
-                scope.spawn(move || announce_when_ready(hosted, ready, &is_over));
+                scope.spawn(move || announce_when_ready(hosted, ready, &stopped));
             }
             if self.console.is_plain() {
-                self.console.run_plain(&mut backend, &is_ending, false)
+                self.console.run_plain(&mut backend, &shutdown, false)
             } else {
                 run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from)
             }
@@ -141,24 +143,25 @@ impl UpArgs {
     }
 
     /// The same console on a simulated cluster.
-    fn simulate(&self) -> CliResult {
+    fn run_simulated(&self) -> CliResult {
         let seed = self.seed.unwrap_or_else(replay::random_seed);
         let racks = self.host.racks.clone().unwrap_or_default();
         let run =
             SimRun::interactive_in_racks(seed, i32::from(self.host.brokers), &racks, self.host.log_dirs.unwrap_or(1));
-        let mut stage = InteractiveSim::new(run, seed);
+        let mut sim = InteractiveSim::new(run, seed);
         let mut first = vec![Command::Speed { speed: self.host.speed }];
         first.extend((!self.empty).then_some(Command::Demo));
         for command in first {
-            if let Reply::Failed { reason, .. } = stage.execute(command) {
+            if let Reply::Failed { reason, .. } = sim.execute(command) {
                 return Err(CliError::usage(reason));
             }
         }
         let racks = self.host.racks.as_ref().map(|racks| format!(" --racks {racks}")).unwrap_or_default();
         let log_dirs = self.host.log_dirs.map(|count| format!(" --log-dirs {count}")).unwrap_or_default();
-        let again = format!("kafkarium up --sim --seed {seed} --brokers {}{racks}{log_dirs}", self.host.brokers);
+        let repro_command =
+            format!("kafkarium up --sim --seed {seed} --brokers {}{racks}{log_dirs}", self.host.brokers);
         let http = self.host.http.bind()?;
-        replay::run_sim_console(stage, &self.console, self.host.socket.as_deref(), http, &again)
+        replay::run_sim_console(sim, &self.console, self.host.socket.as_deref(), http, &repro_command)
     }
 
     /// Opens the page for a port in use, with its process and free ports.
@@ -172,12 +175,12 @@ impl UpArgs {
             .map(|offset| options.first_port + offset)
             .find(|port| std::net::TcpListener::bind((options.listen, *port)).is_err());
         let Some(port) = taken else { return Err(failure) };
-        let free = ports::free_range(options.listen, options.first_port, options.brokers);
-        let page = PortInUse { port, holder: ports::port_owner(port), free };
+        let free = ports::find_free_range(options.listen, options.first_port, options.brokers);
+        let page = PortInUsePage { port, holder: ports::port_owner(port), free };
         match run::prompt_for_port(&page, console)? {
-            PortChoice::UseFrom(first) => Ok(Some(first)),
-            PortChoice::TryAgain => Ok(Some(options.first_port)),
-            PortChoice::Quit => Err(failure),
+            PortInUseChoice::UseFrom(first) => Ok(Some(first)),
+            PortInUseChoice::TryAgain => Ok(Some(options.first_port)),
+            PortInUseChoice::Quit => Err(failure),
         }
     }
 }

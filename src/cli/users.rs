@@ -35,8 +35,8 @@ pub enum UsersSubcommand {
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
         /// The SASL mechanism
-        #[arg(long, value_enum, default_value_t = MechanismArg::Sha512)]
-        mechanism: MechanismArg,
+        #[arg(long, value_enum, default_value_t = ScramMechanismArg::Sha512)]
+        mechanism: ScramMechanismArg,
         /// The number of SCRAM iterations
         #[arg(long, value_name = "N", default_value_t = DEFAULT_ITERATIONS)]
         iterations: NonZeroU32,
@@ -45,7 +45,7 @@ pub enum UsersSubcommand {
 
 /// The SCRAM mechanisms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum MechanismArg {
+pub enum ScramMechanismArg {
     /// SCRAM-SHA-256
     #[value(name = "SCRAM-SHA-256")]
     Sha256,
@@ -54,11 +54,11 @@ pub enum MechanismArg {
     Sha512,
 }
 
-impl MechanismArg {
+impl ScramMechanismArg {
     fn mechanism(self) -> SaslMechanism {
         match self {
-            MechanismArg::Sha256 => SaslMechanism::ScramSha256,
-            MechanismArg::Sha512 => SaslMechanism::ScramSha512,
+            ScramMechanismArg::Sha256 => SaslMechanism::ScramSha256,
+            ScramMechanismArg::Sha512 => SaslMechanism::ScramSha512,
         }
     }
 }

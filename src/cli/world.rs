@@ -7,19 +7,19 @@ use super::exit::{CliError, ExitStatus};
 use super::input::TextFile;
 use super::mutant_search;
 use clap::Args;
-use kafkarium_cluster::sim::run::plan_file::PlanFile;
-use kafkarium_cluster::sim::run::{BROKERS, SECONDS, SimOptions};
+use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
+use kafkarium_cluster::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions};
 use kafkarium_engine::mutant::Mutant;
 use std::path::Path;
 
 /// The options of a simulated cluster besides the seed.
 #[derive(Debug, Clone, Copy, Args)]
-pub struct WorldArgs {
+pub struct SimWorldArgs {
     /// Number of brokers, 3 to 9 [default: chosen by the seed]
     #[arg(long, value_name = "N", value_parser = parse_brokers, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
     /// How long faults are injected, in virtual seconds [default: 20]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(SECONDS), help_heading = "Simulated cluster")]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(FAULT_SECONDS), help_heading = "Simulated cluster")]
     pub seconds: Option<u64>,
     /// Run clients that transfer amounts in transactions with every seed, not only with some
     #[arg(long, help_heading = "Simulated cluster")]
@@ -38,7 +38,7 @@ pub struct WorldArgs {
     pub mutant: Option<Mutant>,
 }
 
-impl WorldArgs {
+impl SimWorldArgs {
     /// The same simulated cluster with the options of the command line.
     pub fn apply_to(&self, options: SimOptions) -> SimOptions {
         SimOptions {
@@ -47,13 +47,13 @@ impl WorldArgs {
             has_transfers: self.transfers || options.has_transfers,
             has_shares: self.shares || options.has_shares,
             has_log_dirs: self.jbod || options.has_log_dirs,
-            has_codec: self.codec || options.has_codec,
+            uses_codec: self.codec || options.uses_codec,
             mutant: self.mutant.or(options.mutant),
             ..options
         }
     }
 
-    /// The words of the command line that ask for it, each after a space.
+    /// The command-line options that select this world, each after a space.
     pub fn to_flags(self) -> String {
         let flags = [
             self.brokers.map(|brokers| format!(" --brokers {brokers}")),
@@ -72,15 +72,19 @@ impl WorldArgs {
 ///
 /// # Errors
 /// If there is no such file, or it is none.
-pub fn read_plan(path: &Path) -> Result<PlanFile, CliError> {
+pub fn read_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
     let page = TextFile::read(path)?;
-    PlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
+    FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
 fn parse_brokers(text: &str) -> Result<i32, String> {
-    let count = text.parse::<u64>().ok().filter(|count| BROKERS.contains(count));
+    let count = text.parse::<u64>().ok().filter(|count| BROKER_COUNTS.contains(count));
     let count = count.and_then(|count| i32::try_from(count).ok());
     count.ok_or_else(|| {
-        format!("a seed's topics have three replicas: it takes {} to {} brokers", BROKERS.start(), BROKERS.end())
+        format!(
+            "a seed's topics have three replicas: it takes {} to {} brokers",
+            BROKER_COUNTS.start(),
+            BROKER_COUNTS.end()
+        )
     })
 }

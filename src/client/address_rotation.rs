@@ -7,7 +7,7 @@
 //! Not here: the addresses and the connections. `net/driver.rs` has those over TCP,
 //! `cluster/sim/clients/connections.rs` the simulated ones.
 
-/// Where a client is in its addresses.
+/// The index of the broker address that a client uses for requests to any broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AddressRotation {
     index: usize,
@@ -22,11 +22,11 @@ impl AddressRotation {
     }
 
     /// The index of the address for a request to any broker, of so many; 0 if there is none.
-    pub fn next_index(&mut self, addresses: usize) -> usize {
+    pub fn next_index(&mut self, address_count: usize) -> usize {
         if std::mem::take(&mut self.should_rotate) {
             self.index = self.index.wrapping_add(1);
         }
-        self.index % addresses.max(1)
+        self.index % address_count.max(1)
     }
 }
 

@@ -10,7 +10,7 @@ const TIMEOUT_MS: u64 = 10_000;
 
 /// One admin request, which is retried until it gets a response or its deadline passes.
 #[derive(Debug, Clone)]
-pub struct AdminCall {
+pub struct RetryingRequest {
     request: Request,
     to: RequestTarget,
     deadline_ms: u64,
@@ -21,14 +21,14 @@ pub struct AdminCall {
     pub outcome: Option<Result<Response, RequestError>>,
 }
 
-impl AdminCall {
+impl RetryingRequest {
     /// A request that is repeated until a moment.
-    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> AdminCall {
-        AdminCall { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
+    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> RetryingRequest {
+        RetryingRequest { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
     }
 }
 
-impl Client for AdminCall {
+impl Client for RetryingRequest {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output::default();
         if self.outcome.is_some() || self.is_in_flight {

@@ -9,7 +9,7 @@
 use kafkarium_protocol::records::Record;
 
 /// How a framework names the headers that it adds.
-struct DeadLetterHeaders {
+struct DeadLetterHeaderNames {
     topic: &'static str,
     partition: &'static str,
     /// Every header with this prefix is about the error.
@@ -18,29 +18,33 @@ struct DeadLetterHeaders {
 
 /// In this order: Kafka Connect (and Debezium, which runs in it), Kafka Streams (KIP-1034), Spring Kafka's retry topics and its others, Quarkus
 /// (SmallRye), Spring Cloud Stream and many consumers' own. Retry topics come before the others: they name the first topic of all.
-const FRAMEWORK_HEADERS: [DeadLetterHeaders; 6] = [
-    DeadLetterHeaders {
+const FRAMEWORK_HEADERS: [DeadLetterHeaderNames; 6] = [
+    DeadLetterHeaderNames {
         topic: "__connect.errors.topic",
         partition: "__connect.errors.partition",
         prefixes: &["__connect.errors."],
     },
-    DeadLetterHeaders {
+    DeadLetterHeaderNames {
         topic: "__streams.errors.topic",
         partition: "__streams.errors.partition",
         prefixes: &["__streams.errors."],
     },
-    DeadLetterHeaders {
+    DeadLetterHeaderNames {
         topic: "kafka_original-topic",
         partition: "kafka_original-partition",
         prefixes: &["kafka_original-", "kafka_exception-", "kafka_key-exception-", "springDeserializerException"],
     },
-    DeadLetterHeaders {
+    DeadLetterHeaderNames {
         topic: "kafka_dlt-original-topic",
         partition: "kafka_dlt-original-partition",
         prefixes: &["kafka_dlt-", "retry_topic-"],
     },
-    DeadLetterHeaders { topic: "dead-letter-topic", partition: "dead-letter-partition", prefixes: &["dead-letter-"] },
-    DeadLetterHeaders {
+    DeadLetterHeaderNames {
+        topic: "dead-letter-topic",
+        partition: "dead-letter-partition",
+        prefixes: &["dead-letter-"],
+    },
+    DeadLetterHeaderNames {
         topic: "x-original-topic",
         partition: "x-original-partition",
         prefixes: &["x-original-", "x-exception-", "x-error"],
@@ -115,7 +119,7 @@ impl ProcessedOffsets {
         ProcessedOffsets { before, ranges: Vec::new() }
     }
 
-    /// Whether a record was dealt with.
+    /// Whether the record at this offset was processed.
     pub fn contains(&self, offset: i64) -> bool {
         offset < self.before || self.ranges.iter().any(|(first, end)| (*first..*end).contains(&offset))
     }
@@ -197,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_in_the_record_before_is_not_about_the_error() {
+    fn original_headers_are_not_error_headers() {
         for name in
             ["__connect.errors.exception.stacktrace", "kafka_dlt-exception-fqcn", "x-exception-message", "x-error"]
         {
@@ -209,9 +213,9 @@ mod tests {
     }
 
     proptest! {
-        /// Held against a plain set.
+        /// Compares the ranges with a plain set.
         #[test]
-        fn what_was_dealt_with_is_known_whatever_the_order(
+        fn processed_offsets_are_tracked_in_any_order(
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {

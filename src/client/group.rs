@@ -7,8 +7,8 @@
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
-use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
-use crate::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
+use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
+use crate::member::{GroupMember, MemberOptions, MembershipEvent, OffsetAndEpoch};
 use crate::metadata::TopicPartition;
 use crate::{Client, ConsumerError, Output, RequestResult};
 use std::collections::{BTreeMap, VecDeque};
@@ -18,12 +18,12 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct GroupConsumer {
     member: GroupMember,
     consumer: Consumer,
-    reset: OffsetReset,
+    reset: OffsetResetStrategy,
     /// Read, and not handed out yet.
     buffered: VecDeque<ConsumerRecord>,
     /// The positions after the records that the caller has taken, to commit them when they are processed.
-    taken: BTreeMap<TopicPartition, OffsetAndEpoch>,
-    events: Vec<MemberEvent>,
+    returned_positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
+    events: Vec<MembershipEvent>,
     errors: Vec<ConsumerError>,
     is_paused: bool,
 }
@@ -36,7 +36,7 @@ impl GroupConsumer {
             member: GroupMember::new(member),
             consumer: Consumer::unassigned(options),
             buffered: VecDeque::new(),
-            taken: BTreeMap::new(),
+            returned_positions: BTreeMap::new(),
             events: Vec::new(),
             errors: Vec::new(),
             is_paused: false,
@@ -62,7 +62,7 @@ impl GroupConsumer {
             let read = self.consumer.position(partition);
             let end = read.map(|(offset, leader_epoch)| OffsetAndEpoch { offset, leader_epoch });
             if let Some(position) = ahead.get(partition).copied().or(end) {
-                self.taken.insert(partition.clone(), position);
+                self.returned_positions.insert(partition.clone(), position);
             }
         }
         records
@@ -70,7 +70,7 @@ impl GroupConsumer {
 
     /// Marks the records from the last call as processed, so that they can be committed.
     pub fn mark_processed(&mut self) {
-        for (partition, position) in std::mem::take(&mut self.taken) {
+        for (partition, position) in std::mem::take(&mut self.returned_positions) {
             self.member.processed(&partition, position);
         }
     }
@@ -81,7 +81,7 @@ impl GroupConsumer {
     }
 
     /// The events of its membership since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<MemberEvent> {
+    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -93,7 +93,7 @@ impl GroupConsumer {
     }
 
     /// Sets what to do without a valid committed offset.
-    pub fn set_reset(&mut self, reset: OffsetReset) {
+    pub fn set_reset(&mut self, reset: OffsetResetStrategy) {
         self.reset = reset;
         self.consumer.set_reset(reset);
     }
@@ -121,20 +121,20 @@ impl GroupConsumer {
 
     /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds, that no transaction
     /// is open.
-    pub fn is_settled_since(&self, at_ms: u64) -> bool {
-        self.consumer.is_settled_since(at_ms)
+    pub fn is_stable_since(&self, at_ms: u64) -> bool {
+        self.consumer.is_stable_since(at_ms)
     }
 
     fn handle_member_events(&mut self) {
         for event in self.member.take_events() {
             match &event {
-                MemberEvent::Assigned(assigned) => self.assign_partitions(assigned),
-                MemberEvent::Revoked(partitions) | MemberEvent::Lost(partitions) => {
+                MembershipEvent::Assigned(assigned) => self.assign_partitions(assigned),
+                MembershipEvent::Revoked(partitions) | MembershipEvent::Lost(partitions) => {
                     self.buffered.extend(self.consumer.take_records());
                     self.buffered.retain(|read| !partitions.contains(&read.partition));
                     partitions.iter().for_each(|partition| self.consumer.revoke(partition));
                 }
-                MemberEvent::Joined { .. } | MemberEvent::Warning(_) => {}
+                MembershipEvent::Joined { .. } | MembershipEvent::Warning(_) => {}
             }
             self.events.push(event);
         }
@@ -143,13 +143,13 @@ impl GroupConsumer {
     fn assign_partitions(&mut self, assigned: &BTreeMap<TopicPartition, Option<OffsetAndEpoch>>) {
         for (partition, committed) in assigned {
             // Records that were taken before the partition was revoked do not count.
-            self.taken.remove(partition);
+            self.returned_positions.remove(partition);
             let leader_epoch = committed.map_or(-1, |position| position.leader_epoch);
             let start = match (committed, self.reset) {
                 (Some(position), _) => StartOffset::Offset(position.offset),
-                (None, OffsetReset::Earliest) => StartOffset::Earliest,
-                (None, OffsetReset::Latest) => StartOffset::Latest,
-                (None, OffsetReset::Fail) => {
+                (None, OffsetResetStrategy::Earliest) => StartOffset::Earliest,
+                (None, OffsetResetStrategy::Latest) => StartOffset::Latest,
+                (None, OffsetResetStrategy::Fail) => {
                     self.errors.push(ConsumerError::other(format!(
                         "{partition}: no offset is committed for it, and no start is given"
                     )));

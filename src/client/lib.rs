@@ -1,7 +1,7 @@
 //! Clients as pure state machines: producer, consumer, group member and admin calls, without sockets and clocks. A driver passes responses and the
-//! time to a machine, and sends the requests that it returns. The same machines run over TCP (`net/driver.rs`) and in the simulator.
+//! time to a client, and sends the requests that it returns. The same clients run over TCP (`net/driver.rs`) and in the simulator.
 //!
-//! Not here: API versions. A machine uses the newest version without topic ids; the driver converts to a version that both sides support.
+//! Not here: API versions. A client uses the newest version without topic ids; the driver converts to a version that both sides support.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -6,7 +6,7 @@
 //!
 //! Not here: the mechanisms (`sasl`), and when a login is due.
 
-use super::sasl::{Credentials, SaslError, SaslExchange, SaslMechanism};
+use super::sasl::{SaslClient, SaslCredentials, SaslError, SaslMechanism};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
     ApiKey, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
@@ -69,11 +69,11 @@ pub struct LoginSession {
 /// A client's SASL login on one connection: creates the requests, and handles the responses.
 pub struct SaslLogin {
     mechanism: SaslMechanism,
-    exchange: SaslExchange,
+    exchange: SaslClient,
     client_id: String,
     version: i16,
     /// The next message; `None` before the mechanism is selected.
-    next: Option<Vec<u8>>,
+    next_message: Option<Vec<u8>>,
 }
 
 impl fmt::Debug for SaslLogin {
@@ -84,25 +84,25 @@ impl fmt::Debug for SaslLogin {
 }
 
 impl SaslLogin {
-    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`SaslExchange::new`].
+    /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`SaslClient::new`].
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
     pub fn new(
         mechanism: SaslMechanism,
-        credentials: &Credentials,
+        credentials: &SaslCredentials,
         nonce: &str,
         client_id: &str,
         newest_version: i16,
     ) -> Result<SaslLogin, LoginError> {
-        let exchange = SaslExchange::new(mechanism, credentials, nonce)?;
+        let exchange = SaslClient::new(mechanism, credentials, nonce)?;
         let version = newest_version.clamp(0, AUTHENTICATE_VERSION);
-        Ok(SaslLogin { mechanism, exchange, client_id: client_id.to_owned(), version, next: None })
+        Ok(SaslLogin { mechanism, exchange, client_id: client_id.to_owned(), version, next_message: None })
     }
 
     /// The next request, with its length and correlation id.
-    pub fn request(&self, correlation_id: i32) -> Bytes {
-        let (api, version) = match self.next {
+    pub fn next_request(&self, correlation_id: i32) -> Bytes {
+        let (api, version) = match self.next_message {
             None => (ApiKey::SaslHandshake, HANDSHAKE_VERSION),
             Some(_) => (ApiKey::SaslAuthenticate, self.version),
         };
@@ -112,7 +112,7 @@ impl SaslLogin {
             .with_correlation_id(correlation_id)
             .with_client_id(Some(StrBytes::from_string(self.client_id.clone())));
         let mut body = BytesMut::new();
-        let encoded = header.encode(&mut body, REQUEST_HEADER).and_then(|()| match &self.next {
+        let encoded = header.encode(&mut body, REQUEST_HEADER).and_then(|()| match &self.next_message {
             None => {
                 let mechanism = StrBytes::from_static_str(self.mechanism.name());
                 SaslHandshakeRequest::default().with_mechanism(mechanism).encode(&mut body, version)
@@ -136,11 +136,11 @@ impl SaslLogin {
     pub fn on_response(&mut self, mut frame: Bytes) -> Result<Option<LoginSession>, LoginError> {
         let broken = |_| LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned());
         ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
-        if self.next.is_none() {
+        if self.next_message.is_none() {
             let response = SaslHandshakeResponse::decode(&mut frame, HANDSHAKE_VERSION).map_err(broken)?;
             return match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
-                    self.next = Some(self.exchange.first_message().to_vec());
+                    self.next_message = Some(self.exchange.first_message().to_vec());
                     Ok(None)
                 }
                 ErrorCode::UnsupportedSaslMechanism => {
@@ -159,9 +159,9 @@ impl SaslLogin {
             let reason = self.exchange.rejection_reason().map(|reason| format!("{message} ({reason})"));
             return Err(LoginError::Denied(reason.unwrap_or(message)));
         }
-        self.next = self.exchange.evaluate_challenge(&response.auth_bytes)?;
+        self.next_message = self.exchange.evaluate_challenge(&response.auth_bytes)?;
         let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
-        Ok(self.next.is_none().then_some(LoginSession { lifetime_ms }))
+        Ok(self.next_message.is_none().then_some(LoginSession { lifetime_ms }))
     }
 }
 
@@ -170,8 +170,11 @@ mod tests {
     use super::*;
 
     fn login(mechanism: SaslMechanism) -> SaslLogin {
-        let credentials =
-            Credentials::Password { user: "ada".to_owned(), password: "hunter2".into(), is_delegation_token: false };
+        let credentials = SaslCredentials::Password {
+            user: "ada".to_owned(),
+            password: "hunter2".into(),
+            is_delegation_token: false,
+        };
         SaslLogin::new(mechanism, &credentials, "nonce", "test", 2).expect("fits")
     }
 
@@ -186,11 +189,11 @@ mod tests {
     #[test]
     fn the_handshake_comes_before_the_exchange() {
         let mut login = login(SaslMechanism::Plain);
-        let request = login.request(7);
+        let request = login.next_request(7);
         assert_eq!(&request[4..12], [0, 17, 0, 1, 0, 0, 0, 7], "SaslHandshake, version 1, number 7");
         assert!(request.ends_with(b"\0\x05PLAIN"));
         assert_eq!(login.on_response(response(&SaslHandshakeResponse::default(), 1)), Ok(None));
-        assert!(login.request(8).ends_with(b"\0ada\0hunter2"));
+        assert!(login.next_request(8).ends_with(b"\0ada\0hunter2"));
         let accepted = SaslAuthenticateResponse::default().with_session_lifetime_ms(60_000);
         assert_eq!(login.on_response(response(&accepted, 1)), Ok(Some(LoginSession { lifetime_ms: Some(60_000) })));
     }

@@ -51,7 +51,7 @@ pub struct MetadataCache {
 
 impl MetadataCache {
     /// Requests topics; `None` for all.
-    pub fn request(topics: Option<&[String]>, create: bool) -> Request {
+    pub fn build_request(topics: Option<&[String]>, create: bool) -> Request {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
         let topics = topics.map(|names| names.iter().map(topic).collect());
         Request::Metadata(MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(create))
@@ -110,17 +110,17 @@ impl MetadataCache {
     }
 
     /// The name of a topic that has an id.
-    pub fn name_of(&self, id: uuid::Uuid) -> Option<&str> {
+    pub fn topic_name_by_id(&self, id: uuid::Uuid) -> Option<&str> {
         self.ids.iter().find(|(_, known)| **known == id && !id.is_nil()).map(|(name, _)| name.as_str())
     }
 
     /// The id of a topic, as far as it has one.
-    pub fn id_of(&self, topic: &str) -> Option<uuid::Uuid> {
+    pub fn topic_id(&self, topic: &str) -> Option<uuid::Uuid> {
         self.ids.get(topic).copied().filter(|id| !id.is_nil())
     }
 
     /// The last error of a topic.
-    pub fn error(&self, topic: &str) -> Option<ErrorCode> {
+    pub fn topic_error(&self, topic: &str) -> Option<ErrorCode> {
         self.errors.get(topic).copied()
     }
 }

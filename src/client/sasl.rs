@@ -25,7 +25,7 @@ const ITERATIONS_MAX: u32 = 1_000_000;
 
 /// What a client authenticates with.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Credentials {
+pub enum SaslCredentials {
     /// A user name and its password.
     Password {
         /// The user name.
@@ -69,7 +69,7 @@ impl fmt::Display for SaslError {
     }
 }
 
-enum ExchangeState {
+enum SaslClientState {
     /// The exchange is complete: an empty response means success.
     PasswordSent,
     /// A token was sent: an empty response means success, and a refusal has a reason first.
@@ -91,35 +91,35 @@ enum ExchangeState {
     Done,
 }
 
-pub struct SaslExchange {
+pub struct SaslClient {
     first_message: Vec<u8>,
-    state: ExchangeState,
+    state: SaslClientState,
 }
 
-impl fmt::Debug for SaslExchange {
+impl fmt::Debug for SaslClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The first message can contain the password.
         f.debug_struct("Exchange").finish_non_exhaustive()
     }
 }
 
-impl SaslExchange {
+impl SaslClient {
     /// Starts an exchange. `nonce` has to be unpredictable, printable, without commas, and new each time.
     ///
     /// # Errors
     /// If the mechanism needs another type of credentials.
-    pub fn new(mechanism: SaslMechanism, credentials: &Credentials, nonce: &str) -> Result<SaslExchange, SaslError> {
+    pub fn new(mechanism: SaslMechanism, credentials: &SaslCredentials, nonce: &str) -> Result<SaslClient, SaslError> {
         let (first_message, state) = match (mechanism, credentials) {
-            (SaslMechanism::Plain, Credentials::Password { user, password, .. }) => {
-                (format!("\0{user}\0{}", password.reveal()).into_bytes(), ExchangeState::PasswordSent)
+            (SaslMechanism::Plain, SaslCredentials::Password { user, password, .. }) => {
+                (format!("\0{user}\0{}", password.reveal()).into_bytes(), SaslClientState::PasswordSent)
             }
-            (SaslMechanism::OauthBearer, Credentials::Token { token, extensions }) => {
+            (SaslMechanism::OauthBearer, SaslCredentials::Token { token, extensions }) => {
                 let extensions = extensions.iter().map(|(name, value)| format!("\u{1}{name}={value}"));
                 let extensions = extensions.collect::<String>();
                 let first_message = format!("n,,\u{1}auth=Bearer {}{extensions}\u{1}\u{1}", token.reveal());
-                (first_message.into_bytes(), ExchangeState::TokenSent)
+                (first_message.into_bytes(), SaslClientState::TokenSent)
             }
-            (_, Credentials::Password { user, password, is_delegation_token }) => {
+            (_, SaslCredentials::Password { user, password, is_delegation_token }) => {
                 let hash = mechanism.scram_hash().ok_or(SaslError::WrongCredentials(mechanism))?;
                 let user = user.replace('=', "=3D").replace(',', "=2C");
                 let extension = if *is_delegation_token { ",tokenauth=true" } else { "" };
@@ -127,7 +127,7 @@ impl SaslExchange {
                 let first_message = format!("n,,{first_bare}").into_bytes();
                 (
                     first_message,
-                    ExchangeState::ScramFirstSent {
+                    SaslClientState::ScramFirstSent {
                         hash,
                         password: password.clone(),
                         nonce: nonce.to_owned(),
@@ -135,9 +135,9 @@ impl SaslExchange {
                     },
                 )
             }
-            (_, Credentials::Token { .. }) => return Err(SaslError::WrongCredentials(mechanism)),
+            (_, SaslCredentials::Token { .. }) => return Err(SaslError::WrongCredentials(mechanism)),
         };
-        Ok(SaslExchange { first_message, state })
+        Ok(SaslClient { first_message, state })
     }
 
     pub fn first_message(&self) -> &[u8] {
@@ -149,20 +149,20 @@ impl SaslExchange {
     /// # Errors
     /// Why the authentication failed.
     pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
-        match std::mem::replace(&mut self.state, ExchangeState::Done) {
-            ExchangeState::PasswordSent | ExchangeState::TokenSent if challenge.is_empty() => Ok(None),
-            ExchangeState::TokenSent => {
+        match std::mem::replace(&mut self.state, SaslClientState::Done) {
+            SaslClientState::PasswordSent | SaslClientState::TokenSent if challenge.is_empty() => Ok(None),
+            SaslClientState::TokenSent => {
                 // RFC 7628, 3.2.3: the client answers the reason with one byte, and then gets the refusal.
-                self.state = ExchangeState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
+                self.state = SaslClientState::TokenRejected(String::from_utf8_lossy(challenge).into_owned());
                 Ok(Some(vec![1]))
             }
-            ExchangeState::TokenRejected(reason) => Err(SaslError::Rejected(reason)),
-            ExchangeState::ScramFirstSent { hash, password, nonce, first_bare } => {
+            SaslClientState::TokenRejected(reason) => Err(SaslError::Rejected(reason)),
+            SaslClientState::ScramFirstSent { hash, password, nonce, first_bare } => {
                 let (last, state) = scram_client_final(hash, &password, &nonce, &first_bare, challenge)?;
                 self.state = state;
                 Ok(Some(last))
             }
-            ExchangeState::ProofSent { server, messages } => {
+            SaslClientState::ProofSent { server, messages } => {
                 if let Some(reason) = field(challenge, "e") {
                     return Err(SaslError::Rejected(reason.to_owned()));
                 }
@@ -171,7 +171,7 @@ impl SaslExchange {
                 hmac::verify(&server, messages.as_bytes(), &signature).map_err(|_| SaslError::InvalidServerProof)?;
                 Ok(None)
             }
-            ExchangeState::PasswordSent | ExchangeState::Done => {
+            SaslClientState::PasswordSent | SaslClientState::Done => {
                 Err(SaslError::UnexpectedMessage("there is nothing left to say"))
             }
         }
@@ -179,7 +179,7 @@ impl SaslExchange {
 
     /// The server's reason for a refusal, if it was sent before that.
     pub fn rejection_reason(&self) -> Option<&str> {
-        if let ExchangeState::TokenRejected(reason) = &self.state { Some(reason) } else { None }
+        if let SaslClientState::TokenRejected(reason) = &self.state { Some(reason) } else { None }
     }
 }
 
@@ -190,7 +190,7 @@ fn scram_client_final(
     nonce: &str,
     first_bare: &str,
     challenge: &[u8],
-) -> Result<(Vec<u8>, ExchangeState), SaslError> {
+) -> Result<(Vec<u8>, SaslClientState), SaslError> {
     if let Some(reason) = field(challenge, "e") {
         return Err(SaslError::Rejected(reason.to_owned()));
     }
@@ -214,15 +214,15 @@ fn scram_client_final(
     let proof: Vec<u8> = client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, sign)| key ^ sign).collect();
     let last = format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)).into_bytes();
     let server = hash.hmac_key(hash.hmac(&salted, b"Server Key").as_ref());
-    Ok((last, ExchangeState::ProofSent { server, messages }))
+    Ok((last, SaslClientState::ProofSent { server, messages }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn password(user: &str, password: &str) -> Credentials {
-        Credentials::Password { user: user.to_owned(), password: password.into(), is_delegation_token: false }
+    fn password(user: &str, password: &str) -> SaslCredentials {
+        SaslCredentials::Password { user: user.to_owned(), password: password.into(), is_delegation_token: false }
     }
 
     fn text(bytes: &[u8]) -> &str {
@@ -233,9 +233,8 @@ mod tests {
     const NONCE: &str = "rOprNGfwEbeRWgbNEkqO";
     const CHALLENGE: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
-    fn scram() -> SaslExchange {
-        SaslExchange::new(SaslMechanism::ScramSha256, &password("user", "pencil"), NONCE)
-            .expect("the right credentials")
+    fn scram() -> SaslClient {
+        SaslClient::new(SaslMechanism::ScramSha256, &password("user", "pencil"), NONCE).expect("the right credentials")
     }
 
     #[test]
@@ -278,16 +277,17 @@ mod tests {
 
     #[test]
     fn names_are_escaped_and_delegation_tokens_are_marked() {
-        let exchange = SaslExchange::new(SaslMechanism::ScramSha512, &password("a=b,c", "x"), "n").expect("fits");
+        let exchange = SaslClient::new(SaslMechanism::ScramSha512, &password("a=b,c", "x"), "n").expect("fits");
         assert_eq!(text(exchange.first_message()), "n,,n=a=3Db=2Cc,r=n");
-        let token = Credentials::Password { user: "id".to_owned(), password: "hmac".into(), is_delegation_token: true };
-        let exchange = SaslExchange::new(SaslMechanism::ScramSha512, &token, "n").expect("fits");
+        let token =
+            SaslCredentials::Password { user: "id".to_owned(), password: "hmac".into(), is_delegation_token: true };
+        let exchange = SaslClient::new(SaslMechanism::ScramSha512, &token, "n").expect("fits");
         assert_eq!(text(exchange.first_message()), "n,,n=id,r=n,tokenauth=true");
     }
 
     #[test]
     fn plain_sends_the_password_and_debug_output_hides_it() {
-        let mut exchange = SaslExchange::new(SaslMechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
+        let mut exchange = SaslClient::new(SaslMechanism::Plain, &password("ada", "hunter2"), "").expect("fits");
         assert_eq!(exchange.first_message(), b"\0ada\0hunter2");
         assert!(!format!("{exchange:?} {:?}", password("ada", "hunter2")).contains("hunter2"));
         assert_eq!(exchange.evaluate_challenge(b""), Ok(None));
@@ -296,12 +296,12 @@ mod tests {
     #[test]
     fn a_token_is_refused_with_the_servers_reason() {
         let extensions = vec![("logicalCluster".to_owned(), "lkc-1".to_owned())];
-        let token = Credentials::Token { token: "abc".into(), extensions };
-        let mut exchange = SaslExchange::new(SaslMechanism::OauthBearer, &token, "").expect("fits");
+        let token = SaslCredentials::Token { token: "abc".into(), extensions };
+        let mut exchange = SaslClient::new(SaslMechanism::OauthBearer, &token, "").expect("fits");
         assert_eq!(exchange.first_message(), b"n,,\x01auth=Bearer abc\x01logicalCluster=lkc-1\x01\x01");
         assert_eq!(exchange.evaluate_challenge(br#"{"status":"invalid_token"}"#), Ok(Some(vec![1])));
         assert_eq!(exchange.rejection_reason(), Some(r#"{"status":"invalid_token"}"#));
-        let unfit = SaslExchange::new(SaslMechanism::ScramSha256, &token, "").expect_err("no password");
+        let unfit = SaslClient::new(SaslMechanism::ScramSha256, &token, "").expect_err("no password");
         assert_eq!(unfit.to_string(), "SCRAM-SHA-256 needs a name and a password");
     }
 }

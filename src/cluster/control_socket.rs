@@ -7,14 +7,14 @@
 //! ```
 //!
 //! Invariants: the socket always has mode 0600. Only the socket of a dead process is replaced, never another file. An
-//! invalid request gets an error, or its connection is closed. The socket's file is removed with its [`ControlServer`].
+//! invalid request gets an error, or its connection is closed. The socket's file is removed with its [`ControlSocketServer`].
 //! Requests of one connection are executed in order, those of several connections at the same time.
 //!
 //! Not here: the commands ([`ClusterApi`]).
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use kafkarium_command::{Reply, run_line};
+use kafkarium_command::{Reply, execute_line};
 use kafkarium_observer::cluster_api::ClusterApi;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -30,7 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use kafkarium_command::JsonReply;
+use kafkarium_command::CommandReplyJson;
 
 /// The longest request, bytes: far beyond any command.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
@@ -62,35 +62,35 @@ fn handle_request(request: &ControlRequest, api: &dyn ClusterApi) -> Reply {
             Ok(file) => Reply::with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
         },
-        false => run_line(&request.line, |command| api.execute(command)),
+        false => execute_line(&request.line, |command| api.execute(command)),
     }
 }
 
 /// Listens until it is dropped.
-pub struct ControlServer {
+pub struct ControlSocketServer {
     path: PathBuf,
     inode: u64,
-    shared: Arc<ServerState>,
-    accepting: Option<JoinHandle<()>>,
+    shared: Arc<ControlServerState>,
+    accept_thread: Option<JoinHandle<()>>,
 }
 
-struct ServerState {
+struct ControlServerState {
     api: Arc<dyn ClusterApi>,
     is_stopped: AtomicBool,
     /// Open connections, to be closed at the end. The key is a running number.
     connections: Mutex<BTreeMap<u64, UnixStream>>,
 }
 
-impl ServerState {
+impl ControlServerState {
     fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnixStream>> {
         // The map is consistent after every operation, even if a thread panicked.
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl ControlServer {
+impl ControlSocketServer {
     /// Listens at `path`. Fails with `AddrInUse` if another process does.
-    pub fn bind(path: &Path, api: Arc<dyn ClusterApi>) -> io::Result<ControlServer> {
+    pub fn bind(path: &Path, api: Arc<dyn ClusterApi>) -> io::Result<ControlSocketServer> {
         if path.as_os_str().len() >= MAX_PATH_BYTES {
             let reason =
                 format!("the path of a socket can have {} bytes: name a shorter one with --socket", MAX_PATH_BYTES - 1);
@@ -99,13 +99,16 @@ impl ControlServer {
         remove_stale_socket(path)?;
         let listener = bind_private(path)?;
         let inode = std::fs::symlink_metadata(path)?.ino();
-        let shared =
-            Arc::new(ServerState { api, is_stopped: AtomicBool::new(false), connections: Mutex::new(BTreeMap::new()) });
+        let shared = Arc::new(ControlServerState {
+            api,
+            is_stopped: AtomicBool::new(false),
+            connections: Mutex::new(BTreeMap::new()),
+        });
         let accepting = {
             let shared = Arc::clone(&shared);
             thread::Builder::new().name("control".to_owned()).spawn(move || accept_loop(&listener, &shared))?
         };
-        Ok(ControlServer { path: path.to_owned(), inode, shared, accepting: Some(accepting) })
+        Ok(ControlSocketServer { path: path.to_owned(), inode, shared, accept_thread: Some(accepting) })
     }
 
     /// Where it listens.
@@ -114,12 +117,12 @@ impl ControlServer {
     }
 }
 
-impl Drop for ControlServer {
+impl Drop for ControlSocketServer {
     fn drop(&mut self) {
         self.shared.is_stopped.store(true, Ordering::SeqCst);
         // Wakes `accept`. If no connection is possible, it has ended already.
         let woken = UnixStream::connect(&self.path).is_ok();
-        if woken && let Some(accepting) = self.accepting.take() {
+        if woken && let Some(accepting) = self.accept_thread.take() {
             let _ = accepting.join();
         }
         for stream in self.shared.connections().values() {
@@ -171,7 +174,7 @@ fn remove_stale_socket(path: &Path) -> io::Result<()> {
     }
 }
 
-fn accept_loop(listener: &UnixListener, shared: &Arc<ServerState>) {
+fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
     for (number, stream) in (0_u64..).zip(listener.incoming()) {
         if shared.is_stopped.load(Ordering::SeqCst) {
             return;
@@ -216,7 +219,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
             Ok(request) => handle_request(&request, api),
             Err(error) => Reply::failed_with(Reply::USAGE, format!("no request: {error}")),
         };
-        write_line(&mut responses, &JsonReply::from(reply))?;
+        write_line(&mut responses, &CommandReplyJson::from(reply))?;
         if !is_complete {
             // The rest of a request that was too long, or the end.
             return Ok(());
@@ -231,26 +234,26 @@ fn write_line(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()>
 }
 
 /// A connection to a running kafkarium.
-pub struct ControlClient {
+pub struct ControlSocketClient {
     requests: UnixStream,
     responses: BufReader<UnixStream>,
 }
 
-impl ControlClient {
+impl ControlSocketClient {
     /// Connects to the socket at `path`.
-    pub fn connect(path: &Path) -> io::Result<ControlClient> {
+    pub fn connect(path: &Path) -> io::Result<ControlSocketClient> {
         let requests = UnixStream::connect(path)?;
         let responses = BufReader::new(requests.try_clone()?);
-        Ok(ControlClient { requests, responses })
+        Ok(ControlSocketClient { requests, responses })
     }
 
     /// Executes one line there and waits for its response, however long it takes.
-    pub fn run(&mut self, line: &str) -> io::Result<JsonReply> {
+    pub fn execute(&mut self, line: &str) -> io::Result<CommandReplyJson> {
         self.send(&ControlRequest { line: line.to_owned(), ..ControlRequest::default() })
     }
 
-    /// Requests the recording that a line names. `Err`: why there is none, as an answer.
-    pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, JsonReply>> {
+    /// Requests the recording that a line names. `Err`: the error response.
+    pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
         let response = self.send(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
         match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
@@ -258,7 +261,7 @@ impl ControlClient {
         }
     }
 
-    /// Requests its recent events. `Err`: why there are none, in words.
+    /// Requests its recent events. `Err`: the error message.
     pub fn events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
         let response = self.send(&ControlRequest { facts: true, ..ControlRequest::default() })?;
         match response.data {
@@ -271,7 +274,7 @@ impl ControlClient {
         }
     }
 
-    fn send(&mut self, request: &ControlRequest) -> io::Result<JsonReply> {
+    fn send(&mut self, request: &ControlRequest) -> io::Result<CommandReplyJson> {
         write_line(&mut self.requests, request)?;
         let mut response = String::new();
         if self.responses.read_line(&mut response)? == 0 {
@@ -289,9 +292,9 @@ mod tests {
     use serde_json::json;
 
     /// Repeats each command; `kill 9` fails. It has this recording.
-    struct Echo(Result<Vec<u8>, String>);
+    struct EchoExecutor(Result<Vec<u8>, String>);
 
-    impl ClusterApi for Echo {
+    impl ClusterApi for EchoExecutor {
         fn execute(&self, command: Command) -> Reply {
             match command.to_string().as_str() {
                 "kill 9" => Reply::failed("there is no broker 9"),
@@ -316,16 +319,17 @@ mod tests {
         }
     }
 
-    fn server(folder: &tempfile::TempDir) -> ControlServer {
-        ControlServer::bind(&folder.path().join("control.sock"), Arc::new(Echo(Ok(Vec::new())))).expect("bound")
+    fn server(folder: &tempfile::TempDir) -> ControlSocketServer {
+        ControlSocketServer::bind(&folder.path().join("control.sock"), Arc::new(EchoExecutor(Ok(Vec::new()))))
+            .expect("bound")
     }
 
     #[test]
     fn lines_are_executed_in_order() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = server(&folder);
-        let mut client = ControlClient::connect(server.path()).expect("connected");
-        let done = client.run("kill leader of orders-0").expect("answered");
+        let mut client = ControlSocketClient::connect(server.path()).expect("connected");
+        let done = client.execute("kill leader of orders-0").expect("answered");
         assert!(done.ok && done.exit_code == 0);
         assert_eq!(
             (done.text.as_str(), done.data),
@@ -337,10 +341,10 @@ mod tests {
             ("", Reply::USAGE, "no command"),
             ("theme dark", Reply::UNAVAILABLE, "`theme dark` works only in the console: type it at its `:` prompt"),
         ] {
-            let failed = client.run(line).expect("answered");
+            let failed = client.execute(line).expect("answered");
             assert_eq!((failed.ok, failed.exit_code, failed.text.as_str()), (false, exit_code, text));
         }
-        assert!(client.run("kill --help").expect("answered").text.contains("Usage: kill"));
+        assert!(client.execute("kill --help").expect("answered").text.contains("Usage: kill"));
     }
 
     #[test]
@@ -348,37 +352,40 @@ mod tests {
         for recorded in [Ok(vec![0, 255, 10, 13]), Err("nothing is recorded".to_owned())] {
             let folder = tempfile::tempdir().expect("a temporary folder");
             let path = folder.path().join("control.sock");
-            let server = ControlServer::bind(&path, Arc::new(Echo(recorded.clone()))).expect("bound");
-            let mut client = ControlClient::connect(server.path()).expect("connected");
+            let server = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(recorded.clone()))).expect("bound");
+            let mut client = ControlSocketClient::connect(server.path()).expect("connected");
             let result = client.recording("keep crash.krec").expect("answered");
             assert_eq!(result.map_err(|response| response.text), recorded);
         }
     }
 
     #[test]
-    fn the_socket_is_private_and_goes_with_its_server() {
+    fn the_socket_is_private_and_is_removed_with_its_server() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let server = server(&folder);
         let path = server.path().to_owned();
         assert_eq!(std::fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
-        let mut client = ControlClient::connect(&path).expect("connected");
+        let mut client = ControlSocketClient::connect(&path).expect("connected");
         drop(server);
         assert!(!path.exists());
-        assert!(client.run("heal").is_err(), "the connection was closed");
+        assert!(client.execute("heal").is_err(), "the connection was closed");
     }
 
     #[test]
-    fn a_dead_socket_is_replaced_a_living_one_and_a_file_are_not() {
+    fn only_a_stale_socket_is_replaced() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let path = folder.path().join("control.sock");
         drop(UnixListener::bind(&path).expect("bound, and left behind"));
         std::fs::create_dir(folder.path().join(format!(".k{}", std::process::id()))).expect("left behind too");
-        let living = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))).expect("the dead one is replaced");
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else { panic!("two at one path") };
+        let living =
+            ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))).expect("the dead one is replaced");
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
+            panic!("two at one path")
+        };
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
         drop(living);
         std::fs::write(&path, "a letter").expect("written");
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else {
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
             panic!("a file was replaced")
         };
         assert_eq!(error.kind(), io::ErrorKind::AlreadyExists);
@@ -399,14 +406,16 @@ mod tests {
         let _ = stream.write_all(&endless);
         let mut rest = Vec::new();
         let _ = responses.read_to_end(&mut rest);
-        let mut client = ControlClient::connect(server.path()).expect("others are served");
-        assert!(client.run("heal").expect("answered").ok);
+        let mut client = ControlSocketClient::connect(server.path()).expect("others are served");
+        assert!(client.execute("heal").expect("answered").ok);
     }
 
     #[test]
     fn a_path_that_is_too_long_is_rejected() {
         let path = PathBuf::from(format!("/tmp/{}", "x".repeat(120)));
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else { panic!("bound") };
+        let Err(error) = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(Ok(Vec::new())))) else {
+            panic!("bound")
+        };
         assert!(error.to_string().contains("--socket"), "{error}");
     }
 }

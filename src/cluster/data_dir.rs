@@ -6,7 +6,7 @@
 //!
 //! Not here: the brokers' data (`store`).
 
-use super::options::DataLocation;
+use super::options::DataDirLocation;
 use etcetera::BaseStrategy;
 use kafkarium_storage::durable_file;
 use kafkarium_storage::files::{self, DataFile};
@@ -29,10 +29,10 @@ const ROSTER_FILE: &str = "cluster.json";
 const RESET_FILE: &str = "resetting";
 /// The default name of the control socket.
 const SOCKET_FILE: &str = "control.sock";
-/// The layout this program writes; it reads every one up to [`DIRS_FORMAT`] (docs/storage.md lists them).
+/// The layout this program writes; it reads every one up to [`JBOD_FORMAT`] (docs/storage.md lists them).
 const FORMAT: u32 = 2;
 /// The layout of brokers with several log directories: earlier programs would ignore all but the first.
-const DIRS_FORMAT: u32 = 3;
+const JBOD_FORMAT: u32 = 3;
 /// Ephemeral folders that this process has made.
 static EPHEMERAL_COUNT: AtomicU32 = AtomicU32::new(0);
 
@@ -41,17 +41,17 @@ static EPHEMERAL_COUNT: AtomicU32 = AtomicU32::new(0);
 pub enum DataDirError {
     /// Another kafkarium has it.
     #[error("{} is in use by another kafkarium{}", folder.display(), holder.format_hint())]
-    InUse { folder: PathBuf, holder: LockHolder },
+    InUse { folder: PathBuf, holder: DataDirLockOwner },
     /// It holds something else.
     #[error("{} is not empty and holds no data of kafkarium: name another folder", folder.display())]
-    NotOurs { folder: PathBuf },
+    ForeignFiles { folder: PathBuf },
     /// A newer kafkarium has written it.
     #[error(
-        "{} was written by a newer kafkarium{} (layout {format}, this one reads up to {DIRS_FORMAT})",
+        "{} was written by a newer kafkarium{} (layout {format}, this one reads up to {JBOD_FORMAT})",
         folder.display(),
         written_by.as_ref().map(|version| format!(", {version}")).unwrap_or_default()
     )]
-    Newer {
+    NewerFormat {
         folder: PathBuf,
         /// Its layout.
         format: u32,
@@ -79,7 +79,7 @@ fn io_error(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {
 /// The process that holds a folder's lock, according to the lock file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct LockHolder {
+pub struct DataDirLockOwner {
     /// Its process id; 0 if that is not known.
     pub pid: u32,
     /// When it took the lock, seconds since 1970 UTC.
@@ -90,7 +90,7 @@ pub struct LockHolder {
     pub cluster_id: Option<String>,
 }
 
-impl LockHolder {
+impl DataDirLockOwner {
     fn format_hint(&self) -> String {
         if self.pid == 0 {
             return String::new();
@@ -117,18 +117,18 @@ pub struct DataDir {
     lock: DataFile,
     ephemeral: bool,
     /// What the lock file says.
-    holder: LockHolder,
+    holder: DataDirLockOwner,
     /// The link by which it is found among the running ones.
     link: Option<PathBuf>,
 }
 
 impl DataDir {
-    /// Takes the folder of a place, and makes it if it is missing.
-    pub fn open(location: &DataLocation) -> Result<DataDir, DataDirError> {
+    /// Locks the folder of a location, and creates it if it is missing.
+    pub fn open(location: &DataDirLocation) -> Result<DataDir, DataDirError> {
         match location {
-            DataLocation::Default => DataDir::acquire(&default_folder()?, false),
-            DataLocation::Folder(folder) => DataDir::acquire(folder, false),
-            DataLocation::Ephemeral => {
+            DataDirLocation::Default => DataDir::acquire(&default_folder()?, false),
+            DataDirLocation::Folder(folder) => DataDir::acquire(folder, false),
+            DataDirLocation::Ephemeral => {
                 let runtime = runtime_folder();
                 remove_stale_folders(&runtime);
                 // A clock before 1970 makes no difference to the name's purpose.
@@ -158,8 +158,8 @@ impl DataDir {
             Err(TryLockError::Error(error)) => return Err(io_error(&path)(error)),
         }
         ensure_marker(&folder, false)?;
-        let mut held = DataDir { folder, lock, ephemeral, holder: LockHolder::default(), link: None };
-        held.record_holder(None)?;
+        let mut held = DataDir { folder, lock, ephemeral, holder: DataDirLockOwner::default(), link: None };
+        held.record_lock_owner(None)?;
         if held.folder.join(RESET_FILE).exists() {
             held.reset()?;
         }
@@ -177,20 +177,20 @@ impl DataDir {
     }
 
     /// Writes this process and its control socket into the lock file, for programs that find the folder locked.
-    pub fn record_holder(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
+    pub fn record_lock_owner(&mut self, socket: Option<PathBuf>) -> Result<(), DataDirError> {
         let since_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         self.holder =
-            LockHolder { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
-        self.write_holder()
+            DataDirLockOwner { pid: std::process::id(), since_s, socket, cluster_id: self.holder.cluster_id.take() };
+        self.write_lock_file()
     }
 
     /// Writes the cluster's id there, for [`socket_of_cluster`].
     pub fn record_cluster_id(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
         self.holder.cluster_id = Some(cluster_id.to_owned());
-        self.write_holder()
+        self.write_lock_file()
     }
 
-    fn write_holder(&mut self) -> Result<(), DataDirError> {
+    fn write_lock_file(&mut self) -> Result<(), DataDirError> {
         let path = self.folder.join(LOCK_FILE);
         let text = serde_json::to_string(&self.holder).expect("plain data is always JSON");
         self.lock.set_len(0).map_err(io_error(&path))?;
@@ -256,17 +256,17 @@ impl Drop for DataDir {
 fn check_marker(folder: &Path) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     match durable_file::read_json::<DataDirMarker>(&path) {
-        Ok(Some(DataDirMarker { format, written_by })) if format > DIRS_FORMAT => {
-            Err(DataDirError::Newer { folder: folder.to_owned(), format, written_by })
+        Ok(Some(DataDirMarker { format, written_by })) if format > JBOD_FORMAT => {
+            Err(DataDirError::NewerFormat { folder: folder.to_owned(), format, written_by })
         }
         Ok(Some(_)) => Ok(()),
         // A start that was interrupted may have left its lock, or a mark without a name.
-        Ok(None) if has_foreign_files(folder)? => Err(DataDirError::NotOurs { folder: folder.to_owned() }),
+        Ok(None) if has_foreign_files(folder)? => Err(DataDirError::ForeignFiles { folder: folder.to_owned() }),
         Ok(None) => Ok(()),
         // A power loss may have left a mark of 0adaa24 empty, beside intact data.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => {
             let is_ours = folder.join(ROSTER_FILE).exists() || !has_foreign_files(folder)?;
-            if is_ours { Ok(()) } else { Err(DataDirError::NotOurs { folder: folder.to_owned() }) }
+            if is_ours { Ok(()) } else { Err(DataDirError::ForeignFiles { folder: folder.to_owned() }) }
         }
         Err(error) => Err(io_error(&path)(error)),
     }
@@ -283,9 +283,9 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
 fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let known = durable_file::read_json::<DataDirMarker>(&path).ok().flatten().map(|mark| mark.format);
-    let has_log_dirs = has_log_dirs || known == Some(DIRS_FORMAT) || known.is_none() && has_log_dirs_in(folder);
-    let format = if has_log_dirs { DIRS_FORMAT } else { FORMAT };
+    let known = durable_file::read_json::<DataDirMarker>(&path).ok().flatten().map(|marker| marker.format);
+    let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_log_dirs_in(folder);
+    let format = if has_log_dirs { JBOD_FORMAT } else { FORMAT };
     if known == Some(format) && durable_file::matches_copy(&path) {
         return Ok(());
     }
@@ -294,8 +294,8 @@ fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> 
 
 fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let mark = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
-    durable_file::write_json(&path, &mark).map_err(io_error(&path))
+    let marker = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
+    durable_file::write_json(&path, &marker).map_err(io_error(&path))
 }
 
 /// Whether a broker has more than one log directory.
@@ -325,7 +325,7 @@ pub fn running_sockets() -> Vec<PathBuf> {
     candidate_folders().iter().filter_map(|folder| running_socket(folder)).collect()
 }
 
-/// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), others' are not this user's business.
+/// The folders that a kafkarium of this user may hold. Where folders are shared (root, `sudo`, `/tmp`), those of other users are skipped.
 fn candidate_folders() -> BTreeSet<PathBuf> {
     let default = default_folder().ok();
     let ephemeral = fs::read_dir(runtime_folder()).into_iter().flatten().flatten().map(|entry| entry.path());
@@ -339,18 +339,18 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
 /// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
 pub fn socket_of_cluster(cluster_id: &str) -> Option<PathBuf> {
     let held = candidate_folders();
-    let mut holders = held.iter().filter_map(|folder| Some((folder, lock_holder(folder)?)));
+    let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
     let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
     Some(holder.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
 /// The control socket of the kafkarium that holds a folder, if one does.
 pub fn running_socket(folder: &Path) -> Option<PathBuf> {
-    Some(lock_holder(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
+    Some(lock_owner(folder)?.socket.unwrap_or_else(|| folder.join(SOCKET_FILE)))
 }
 
 /// The process that holds a folder, if one does.
-fn lock_holder(folder: &Path) -> Option<LockHolder> {
+fn lock_owner(folder: &Path) -> Option<DataDirLockOwner> {
     if !is_locked(folder) {
         return None;
     }
@@ -384,7 +384,7 @@ mod tests {
     use super::*;
 
     fn in_folder(folder: &Path) -> Result<DataDir, DataDirError> {
-        DataDir::open(&DataLocation::Folder(folder.to_owned()))
+        DataDir::open(&DataDirLocation::Folder(folder.to_owned()))
     }
 
     #[test]
@@ -392,14 +392,14 @@ mod tests {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let folder = temporary.path().join("a/b");
         let mut first = in_folder(&folder).expect("the first gets it");
-        first.record_holder(Some(PathBuf::from("/run/x.sock"))).expect("told");
+        first.record_lock_owner(Some(PathBuf::from("/run/x.sock"))).expect("told");
         let error = in_folder(&folder).expect_err("the second does not");
         let DataDirError::InUse { holder, .. } = &error else { panic!("{error}") };
         assert_eq!((holder.pid, holder.socket.as_deref()), (std::process::id(), Some(Path::new("/run/x.sock"))));
         assert!(error.to_string().contains(&format!("process {}", std::process::id())), "{error}");
         assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
         first.record_cluster_id("mine").expect("told");
-        assert_eq!(super::lock_holder(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
+        assert_eq!(super::lock_owner(&folder).map(|holder| holder.cluster_id), Some(Some("mine".to_owned())));
         assert_eq!(running_socket(&folder), Some(PathBuf::from("/run/x.sock")));
         drop(first);
         assert_eq!(running_socket(&folder), None);
@@ -431,15 +431,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_ours_is_left_alone() {
+    fn a_folder_with_foreign_files_is_left_unchanged() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NotOurs { .. })));
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
         assert_eq!(fs::read_dir(temporary.path()).expect("read").count(), 1);
     }
 
     #[test]
-    fn a_first_start_that_was_cut_short_can_be_made_again() {
+    fn an_interrupted_first_start_can_be_repeated() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(LOCK_FILE), "").expect("written");
         let unfinished = temporary.path().join("kafkarium.json.next");
@@ -450,17 +450,17 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_that_a_loss_of_power_left_empty_costs_no_data() {
+    fn a_marker_emptied_by_a_power_loss_loses_no_data() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
         fs::write(temporary.path().join("thesis.txt"), "years of work").expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NotOurs { .. })));
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let mark = durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+        let marker = durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
             .expect("readable")
             .expect("written anew");
-        assert_eq!(mark.format, FORMAT);
+        assert_eq!(marker.format, FORMAT);
     }
 
     #[test]
@@ -479,7 +479,7 @@ mod tests {
             durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
                 .ok()
                 .flatten()
-                .map(|mark| mark.format)
+                .map(|marker| marker.format)
         };
         let held = in_folder(temporary.path()).expect("free");
         held.upgrade_for_log_dirs(1).expect("written");
@@ -487,14 +487,14 @@ mod tests {
         held.upgrade_for_log_dirs(2).expect("written");
         drop(held);
         let held = in_folder(temporary.path()).expect("free again");
-        assert_eq!(format(), Some(DIRS_FORMAT));
+        assert_eq!(format(), Some(JBOD_FORMAT));
         fs::create_dir_all(temporary.path().join("broker-1/log-dir-2")).expect("made");
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(held);
         fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
         fs::write(durable_file::copy_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
         let held = in_folder(temporary.path()).expect("ours");
-        assert_eq!(format(), Some(DIRS_FORMAT), "the directories are there, whatever the mark says");
+        assert_eq!(format(), Some(JBOD_FORMAT), "the directories are there, whatever the mark says");
         held.reset().expect("reset");
         assert_eq!(format(), Some(FORMAT));
     }
@@ -503,7 +503,7 @@ mod tests {
     fn a_newer_layout_is_refused() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         fs::write(temporary.path().join(MARKER_FILE), r#"{"format":99}"#).expect("written");
-        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::Newer { format: 99, .. })));
+        assert!(matches!(in_folder(temporary.path()), Err(DataDirError::NewerFormat { format: 99, .. })));
     }
 
     #[test]
@@ -537,7 +537,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ephemeral_folder_goes_with_its_holder() {
+    fn an_ephemeral_folder_is_removed_on_drop() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let held = DataDir::acquire(&temporary.path().join("x"), true).expect("taken");
         let folder = held.folder().to_owned();

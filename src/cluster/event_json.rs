@@ -13,10 +13,10 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde_json::{Value, json};
 
 /// `orders-0`. A topic that is gone has its id only.
-fn name_with<'n>(name_of: &dyn Fn(TopicId) -> Option<&'n str>, partition: &PartitionId) -> String {
+fn partition_name<'n>(topic_name: &dyn Fn(TopicId) -> Option<&'n str>, partition: &PartitionId) -> String {
     let known = match partition.topic {
         TopicId::METADATA => Some("__cluster_metadata"),
-        topic => name_of(topic),
+        topic => topic_name(topic),
     };
     match known {
         Some(topic) => format!("{topic}-{}", partition.partition),
@@ -25,17 +25,18 @@ fn name_with<'n>(name_of: &dyn Fn(TopicId) -> Option<&'n str>, partition: &Parti
 }
 
 /// An event's name and fields.
-pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n str>) -> (&'static str, Value) {
-    let name = |partition: &PartitionId| name_with(name_of, partition);
+pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Option<&'n str>) -> (&'static str, Value) {
+    let name = |partition: &PartitionId| partition_name(topic_name, partition);
     match kind {
         EventKind::Started { was_clean } => ("started", json!({"was_clean": was_clean})),
         EventKind::Registered { broker_epoch } => ("registered", json!({"broker_epoch": broker_epoch})),
         EventKind::BrokerFenced { broker } => ("broker_fenced", json!({"subject": broker})),
         EventKind::BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
         EventKind::ShutdownBegan => ("shutdown_began", json!({})),
-        EventKind::QuorumRole { from, to, epoch, leader, reason: why } => {
-            ("quorum_role", json!({"from": role(*from), "to": role(*to), "epoch": epoch, "leader": leader, "why": why}))
-        }
+        EventKind::QuorumRole { from, to, epoch, leader, reason: why } => (
+            "quorum_role",
+            json!({"from": role_name(*from), "to": role_name(*to), "epoch": epoch, "leader": leader, "why": why}),
+        ),
         EventKind::Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
         EventKind::MetadataCommitted { offset } => ("metadata_committed", json!({"offset": offset})),
         EventKind::SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
@@ -45,7 +46,7 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
             "leader_elected",
             json!({
                 "partition": name(partition), "leader": leader, "leader_epoch": leader_epoch,
-                "reason": election(*reason),
+                "reason": election_reason_name(*reason),
             }),
         ),
         EventKind::IsrChanged { partition, isr, elr, shrunk } => {
@@ -68,16 +69,19 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
         EventKind::BecameFollower { partition, leader_epoch, leader } => {
             ("became_follower", json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}))
         }
-        EventKind::Truncated { partition, from, to, reason } => {
-            ("truncated", json!({"partition": name(partition), "from": from, "to": to, "reason": truncation(*reason)}))
-        }
+        EventKind::Truncated { partition, from, to, reason } => (
+            "truncated",
+            json!({"partition": name(partition), "from": from, "to": to, "reason": truncation_reason_name(*reason)}),
+        ),
         EventKind::LogDirChanged { partition, from, to } => {
             ("log_dir_changed", json!({"partition": name(partition), "from": from, "to": to}))
         }
         EventKind::LogStartMoved { partition, to } => {
             ("log_start_moved", json!({"partition": name(partition), "to": to}))
         }
-        EventKind::LogCleaned { partition, end, stats } => ("log_cleaned", cleaned(&name(partition), *end, stats)),
+        EventKind::LogCleaned { partition, end, stats } => {
+            ("log_cleaned", cleaned_event_json(&name(partition), *end, stats))
+        }
         EventKind::NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
         EventKind::Appended { partition, leader_epoch, first, last, .. } => (
             "appended",
@@ -86,16 +90,18 @@ pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n st
         EventKind::HighWatermark { partition, leader_epoch, offset } => {
             ("high_watermark", json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}))
         }
-        EventKind::Group(event) => group(event, name),
-        EventKind::Transaction(event) => transaction(event, name),
-        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => of_client(kind),
+        EventKind::Group(event) => group_event_json(event, name),
+        EventKind::Transaction(event) => txn_event_json(event, name),
+        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => client_event_json(kind),
         EventKind::StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
-        StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => damage(kind, name),
+        StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => {
+            damage_event_json(kind, name)
+        }
     }
 }
 
 /// Clients that are refused or throttled.
-fn of_client(kind: &EventKind) -> (&'static str, Value) {
+fn client_event_json(kind: &EventKind) -> (&'static str, Value) {
     match kind {
         ClientThrottled { user, client_id, quota, limit, throttle_ms } => (
             "client_throttled",
@@ -122,8 +128,8 @@ fn of_client(kind: &EventKind) -> (&'static str, Value) {
     }
 }
 
-/// What a store has lost, and what became of it.
-fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+/// An event about data that a store has lost or repaired.
+fn damage_event_json(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
     match kind {
         EventKind::StoreDamaged { everything, reason } => {
             ("store_damaged", json!({"everything": everything, "reason": reason}))
@@ -143,14 +149,14 @@ fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static 
     }
 }
 
-fn cleaned(partition: &str, end: i64, done: &CleanerStats) -> Value {
+fn cleaned_event_json(partition: &str, end: i64, done: &CleanerStats) -> Value {
     json!({
         "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
         "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,
     })
 }
 
-fn transaction(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn txn_event_json(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
     match event {
         TransactionEvent::CoordinatorLoaded { partition, transactions } => {
             ("transaction_coordinator_loaded", json!({"partition": name(partition), "transactions": transactions}))
@@ -170,7 +176,7 @@ fn transaction(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) 
     }
 }
 
-fn group(event: &GroupEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn group_event_json(event: &GroupEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
     match event {
         GroupEvent::CoordinatorLoaded { partition, groups } => {
             ("group_coordinator_loaded", json!({"partition": name(partition), "groups": groups}))
@@ -178,19 +184,21 @@ fn group(event: &GroupEvent, name: impl Fn(&PartitionId) -> String) -> (&'static
         GroupEvent::CoordinatorUnloaded { partition } => {
             ("group_coordinator_unloaded", json!({"partition": name(partition)}))
         }
-        GroupEvent::Rebalancing { group, generation, cause } => {
-            ("group_rebalancing", json!({"group": group, "generation": generation, "cause": cause}))
+        GroupEvent::Rebalancing { group: group_event_json, generation, cause } => {
+            ("group_rebalancing", json!({"group": group_event_json, "generation": generation, "cause": cause}))
         }
-        GroupEvent::Stable { group, generation, members } => {
-            ("group_stable", json!({"group": group, "generation": generation, "members": members}))
+        GroupEvent::Stable { group: group_event_json, generation, members } => {
+            ("group_stable", json!({"group": group_event_json, "generation": generation, "members": members}))
         }
-        GroupEvent::Empty { group, generation } => ("group_empty", json!({"group": group, "generation": generation})),
-        GroupEvent::Deleted { group } => ("group_deleted", json!({"group": group})),
+        GroupEvent::Empty { group: group_event_json, generation } => {
+            ("group_empty", json!({"group": group_event_json, "generation": generation}))
+        }
+        GroupEvent::Deleted { group: group_event_json } => ("group_deleted", json!({"group": group_event_json})),
     }
 }
 
-fn role(role: QuorumRole) -> &'static str {
-    match role {
+fn role_name(quorum_role: QuorumRole) -> &'static str {
+    match quorum_role {
         QuorumRole::Unattached => "unattached",
         QuorumRole::Prospective => "prospective",
         QuorumRole::Candidate => "candidate",
@@ -201,7 +209,7 @@ fn role(role: QuorumRole) -> &'static str {
     }
 }
 
-fn election(reason: ElectionReason) -> &'static str {
+fn election_reason_name(reason: ElectionReason) -> &'static str {
     match reason {
         ElectionReason::Created => "created",
         ElectionReason::InSync => "in_sync",
@@ -214,7 +222,7 @@ fn election(reason: ElectionReason) -> &'static str {
     }
 }
 
-fn truncation(reason: TruncationReason) -> &'static str {
+fn truncation_reason_name(reason: TruncationReason) -> &'static str {
     match reason {
         TruncationReason::DivergingEpoch => "diverging_epoch",
         TruncationReason::OutOfRange => "out_of_range",

@@ -8,10 +8,10 @@
 //! it.
 
 use super::options::{ClusterOptions, ListenerOptions};
-use crate::security::cert_resolver::ClientAuth;
-use kafkarium_command::values::Setting;
+use crate::security::cert_resolver::SslClientAuth;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::access::SaslMechanism;
-use kafkarium_net::address::Address;
+use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::client_config::SecurityProtocol;
 
 /// The settings that are read here.
@@ -22,22 +22,22 @@ const CLIENT_AUTH: &str = "ssl.client.auth";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 
 /// One listener of a list: `NAME://HOST:PORT`.
-struct ListenerEndpoint {
+struct ListenerSpec {
     name: String,
     /// Empty: all addresses, or the default one.
     host: String,
     port: u16,
 }
 
-fn parse_listeners(setting: &str, text: &str) -> Result<Vec<ListenerEndpoint>, String> {
+fn parse_listeners(setting: &str, text: &str) -> Result<Vec<ListenerSpec>, String> {
     let read = |one: &str| {
         let wrong = || format!("--set {setting}: `{one}` is no listener: write NAME://HOST:PORT, as SSL://:9093");
         let (name, authority) = one.split_once("://").ok_or_else(wrong)?;
         let is_anywhere = authority.starts_with(':');
         let full = if is_anywhere { format!("any{authority}") } else { authority.to_owned() };
-        let address: Address = full.parse().map_err(|_| wrong())?;
+        let address: BrokerAddress = full.parse().map_err(|_| wrong())?;
         let host = if is_anywhere { String::new() } else { address.host };
-        Ok(ListenerEndpoint { name: name.to_ascii_uppercase(), host, port: address.port })
+        Ok(ListenerSpec { name: name.to_ascii_uppercase(), host, port: address.port })
     };
     text.split(',').map(str::trim).filter(|one| !one.is_empty()).map(read).collect()
 }
@@ -59,7 +59,7 @@ fn parse_mechanisms(text: &str) -> Result<Vec<SaslMechanism>, String> {
 }
 
 /// The last value of each of these settings, taken out of the others.
-fn take_setting(settings: &mut Vec<Setting>, name: &str) -> Option<String> {
+fn take_setting(settings: &mut Vec<KeyValueArg>, name: &str) -> Option<String> {
     let found = settings.iter().rev().find(|setting| setting.key == name).map(|setting| setting.value.clone());
     settings.retain(|setting| setting.key != name);
     found
@@ -84,7 +84,7 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
     };
     let advertised = parse_listeners(ADVERTISED, advertised.as_deref().unwrap_or_default())?;
     let mut is_plain_known = false;
-    for ListenerEndpoint { name, host, port } in parse_listeners(LISTENERS, &configured)? {
+    for ListenerSpec { name, host, port } in parse_listeners(LISTENERS, &configured)? {
         if !(host.is_empty() || host == options.listen.to_string()) {
             return Err(format!("--set {LISTENERS}: {name} on {host}: all listen where --listen says"));
         }
@@ -102,9 +102,9 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
             options.advertise = host.or(options.advertise);
             continue;
         }
-        let usual = ListenerOptions::secure(Some(port), port);
-        let mechanisms = enabled.clone().unwrap_or(usual.mechanisms);
-        options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, mechanisms, ..usual });
+        let default = ListenerOptions::secure(Some(port), port);
+        let mechanisms = enabled.clone().unwrap_or(default.mechanisms);
+        options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, mechanisms, ..default });
     }
     if !is_plain_known {
         return Err(format!("--set {LISTENERS}: one of them has to speak PLAINTEXT, since the console comes by it"));
@@ -116,10 +116,10 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
 fn with_client_auth(mut options: ClusterOptions) -> Result<ClusterOptions, String> {
     let mut read = |key: &str| {
         let invalid = || format!("--set {key}: write none, requested or required");
-        take_setting(&mut options.settings, key).map(|word| ClientAuth::parse(&word).ok_or_else(invalid)).transpose()
+        take_setting(&mut options.settings, key).map(|word| SslClientAuth::parse(&word).ok_or_else(invalid)).transpose()
     };
     let general = read(CLIENT_AUTH)?;
-    for listener in options.listeners.iter_mut().filter(|listener| listener.protocol.is_encrypted()) {
+    for listener in options.listeners.iter_mut().filter(|listener| listener.protocol.uses_tls()) {
         let own = read(&format!("listener.name.{}.{CLIENT_AUTH}", listener.name.to_ascii_lowercase()))?;
         listener.client_auth =
             own.or(general.filter(|_| listener.protocol == SecurityProtocol::Ssl)).unwrap_or_default();
@@ -155,9 +155,9 @@ mod tests {
         assert_eq!(clients.host.as_deref(), Some("lab.example"));
         assert_eq!(
             (clients.client_auth, clients.mechanisms.as_slice()),
-            (ClientAuth::None, &[SaslMechanism::ScramSha256][..])
+            (SslClientAuth::None, &[SaslMechanism::ScramSha256][..])
         );
-        assert_eq!(options.listeners[1].client_auth, ClientAuth::Required);
+        assert_eq!(options.listeners[1].client_auth, SslClientAuth::Required);
         assert_eq!(apply_settings(&["num.partitions=6"]).map(|options| options.listeners), Ok(Vec::new()));
     }
 
@@ -171,7 +171,7 @@ mod tests {
         ])
         .expect("fine");
         let client_auth: Vec<_> = options.listeners.iter().map(|listener| listener.client_auth).collect();
-        assert_eq!((client_auth, options.settings), (vec![ClientAuth::Required, ClientAuth::None], Vec::new()));
+        assert_eq!((client_auth, options.settings), (vec![SslClientAuth::Required, SslClientAuth::None], Vec::new()));
     }
 
     #[test]

@@ -5,19 +5,19 @@
 //! Not here: the console's options, and the syntax of options (`cli`).
 
 use crate::racks::Racks;
-use crate::security::cert_resolver::ClientAuth;
-use kafkarium_command::values::{ByteSize, Setting, Speed};
+use crate::security::cert_resolver::SslClientAuth;
+use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::access::SaslMechanism;
 use kafkarium_engine::config::Timing;
 use kafkarium_net::client_config::SecurityProtocol;
-use kafkarium_protocol::ids::{BrokerId, LogDir};
+use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 pub use kafkarium_storage::Durability;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 /// Where a cluster's data lie.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum DataLocation {
+pub enum DataDirLocation {
     /// In the user's data folder.
     #[default]
     Default,
@@ -55,7 +55,7 @@ pub struct ListenerOptions {
     /// Broker 1's port, the others follow; 0: each takes a free one.
     pub first_port: u16,
     /// Whether clients show a certificate.
-    pub client_auth: ClientAuth,
+    pub client_auth: SslClientAuth,
     /// How clients log in, where they do.
     pub mechanisms: Vec<SaslMechanism>,
 }
@@ -66,13 +66,13 @@ impl ListenerOptions {
 
     /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
     pub fn secure(first_port: Option<u16>, plain: u16) -> ListenerOptions {
-        let usual = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_PORT_OFFSET) };
+        let default_port = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_PORT_OFFSET) };
         ListenerOptions {
             name: "SASL_SSL".to_owned(),
             protocol: SecurityProtocol::SaslSsl,
             host: None,
-            first_port: first_port.unwrap_or(usual),
-            client_auth: ClientAuth::None,
+            first_port: first_port.unwrap_or(default_port),
+            client_auth: SslClientAuth::None,
             mechanisms: vec![SaslMechanism::ScramSha512, SaslMechanism::ScramSha256, SaslMechanism::Plain],
         }
     }
@@ -113,13 +113,13 @@ pub struct ClusterOptions {
     /// The preset of timing.
     pub timing: Timing,
     /// Broker settings by Kafka's name, the last of a name counts.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<KeyValueArg>,
     /// Where the data lie.
-    pub data_location: DataLocation,
+    pub data_location: DataDirLocation,
     /// Bytes of records kept in memory in mode `memory`, over all brokers; retention sees to it.
     pub memory_limit: Option<ByteSize>,
     /// How fast time runs at the start.
-    pub speed: Speed,
+    pub speed: SpeedFactor,
     /// Whether the demo workload runs: a stream of orders and a group of two readers.
     pub demo_load: bool,
 }
@@ -141,9 +141,9 @@ impl Default for ClusterOptions {
             durability: Durability::Process,
             timing: Timing::Lab,
             settings: Vec::new(),
-            data_location: DataLocation::Default,
+            data_location: DataDirLocation::Default,
             memory_limit: None,
-            speed: Speed::NORMAL,
+            speed: SpeedFactor::NORMAL,
             demo_load: false,
         }
     }
@@ -206,8 +206,8 @@ impl ClusterOptions {
         if !(1..=self.brokers).contains(&self.voter_count()) {
             return Err(format!("{} controllers: there can be 1 to {}, the brokers", self.voter_count(), self.brokers));
         }
-        if self.log_dirs.is_some_and(|count| !(1..=LogDir::MAX).contains(&count)) {
-            return Err(format!("a broker can have 1 to {} log directories", LogDir::MAX));
+        if self.log_dirs.is_some_and(|count| !(1..=LogDirNumber::MAX).contains(&count)) {
+            return Err(format!("a broker can have 1 to {} log directories", LogDirNumber::MAX));
         }
         if self.first_port != 0 && self.first_port.checked_add(u16::from(self.brokers) - 1).is_none() {
             return Err(format!("{} brokers from port {} on: ports end at 65535", self.brokers, self.first_port));
@@ -231,9 +231,9 @@ impl ClusterOptions {
     fn validate_ports(&self) -> Result<(), String> {
         let count = u16::from(self.brokers);
         let second = self.advertised_listener.iter().map(|name| ("second".to_owned(), name.first_port));
-        let further = self.listeners.iter().map(|listener| (listener.name.clone(), listener.first_port));
+        let extra = self.listeners.iter().map(|listener| (listener.name.clone(), listener.first_port));
         let mut taken = vec![("first".to_owned(), self.first_port)];
-        for (name, first) in second.chain(further) {
+        for (name, first) in second.chain(extra) {
             let may_be_free = name != "second";
             if first == 0 && !may_be_free || first.checked_add(count - 1).is_none() {
                 return Err(format!("{count} {name} ports from {first} on: ports are 1 to 65535"));
@@ -268,7 +268,7 @@ mod tests {
             ClusterOptions { advertised_listener: second(0), ..options.clone() },
             ClusterOptions { advertised_listener: second(9_094), ..options.clone() },
             ClusterOptions { advertised_listener: second(65_534), ..options.clone() },
-            ClusterOptions { speed: Speed { permille: 99 }, ..options.clone() },
+            ClusterOptions { speed: SpeedFactor { permille: 99 }, ..options.clone() },
             ClusterOptions { memory_limit: Some(ByteSize(1 << 30)), ..options.clone() },
         ] {
             assert!(wrong.validate().is_err(), "{wrong:?}");

@@ -29,8 +29,8 @@ impl Racks {
     }
 }
 
-/// The brokers of each rack, in words and as data; `None` if no broker has one.
-pub fn describe<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
+/// The brokers of each rack, as text and as JSON; `None` if no broker has one.
+pub fn describe_racks<'a>(brokers: impl Iterator<Item = (BrokerId, Option<&'a str>)>) -> Option<(String, Value)> {
     let mut racks: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let mut data = serde_json::Map::new();
     for (broker, rack) in brokers.filter_map(|(broker, rack)| Some((broker, rack?))) {

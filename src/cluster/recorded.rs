@@ -5,13 +5,15 @@
 //!
 //! Not here: the file format (`observation::file`), and going back in time (`tui`).
 
-use kafkarium_command::{Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, command_docs, complete};
+use kafkarium_command::{
+    Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, command_docs, complete,
+};
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::Recorder;
+use kafkarium_observer::observation::recorder::StateRecorder;
 use kafkarium_observer::view::{
-    Capabilities, ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, PredictedEffect, ReadRequest,
-    TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, HostCapabilities, PredictedEffect, TailBatch,
+    TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ const READ_ONLY_ERROR: &str = "this is a recording, which is read-only";
 
 /// The console's read-only backend for a recording.
 pub struct RecordingBackend {
-    recorder: Recorder,
+    recorder: StateRecorder,
     /// The last moment, with everything that happened until then.
     present: Observer,
     commands: Vec<CommandDoc>,
@@ -32,7 +34,7 @@ impl RecordingBackend {
     /// Shows a recording; `name` says where it is from.
     pub fn open(recording: Recording, name: &str) -> RecordingBackend {
         let (recorder, mut present) = recording.open();
-        present.reopen(name, Capabilities { recall: true, ..Capabilities::default() });
+        present.reopen(name, HostCapabilities { recall: true, ..HostCapabilities::default() });
         // Commands of the console itself need no cluster.
         let commands = command_docs().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
         RecordingBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
@@ -41,7 +43,7 @@ impl RecordingBackend {
     fn reject(&mut self, line: &str) -> CommandId {
         self.last_id += 1;
         let (id, reason) = (CommandId(self.last_id), READ_ONLY_ERROR.to_owned());
-        let outcome = CommandOutcome::Failed { reason, next: String::new() };
+        let outcome = CommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
         id
     }
@@ -59,15 +61,15 @@ impl ConsoleBackend for RecordingBackend {
         Arc::new(view)
     }
 
-    fn changed(&mut self) -> ViewChange {
-        self.present.change_since_view()
+    fn poll_change(&mut self) -> ViewChange {
+        self.present.change_since_last_view()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
         self.reject(line)
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         std::mem::take(&mut self.replies)
     }
 
@@ -75,11 +77,11 @@ impl ConsoleBackend for RecordingBackend {
         None
     }
 
-    fn undo_of(&self, _line: &str) -> Option<String> {
+    fn undo_command(&self, _line: &str) -> Option<String> {
         None
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         complete(line, &self.present)
     }
 
@@ -91,11 +93,11 @@ impl ConsoleBackend for RecordingBackend {
         self.present.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         self.reject(&format!("produce {}", draft.topic))
     }
 
-    fn open_reader(&mut self, _request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TopicReadRequest) -> TailId {
         TailId(0)
     }
 

@@ -6,10 +6,10 @@
 //!
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
-use kafkarium_command::{Command, CommandOutcome, ProduceDraft, Reply, run_line};
-use kafkarium_observer::view::{CommandId, CommandReply, ReadRequest, SqlState, TailId};
+use kafkarium_command::{Command, CommandOutcome, ProduceFormInput, Reply, execute_line};
+use kafkarium_observer::view::{CommandId, CommandReply, SqlQueryState, TailId, TopicReadRequest};
 use kafkarium_sql::repeating_query::RepeatingQuery;
-use kafkarium_sql::system_tables::EventSource;
+use kafkarium_sql::system_tables::EventRowsFn;
 use kafkarium_workload::Workload;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::Builder;
@@ -19,7 +19,7 @@ use std::time::Duration;
 pub(super) const SIM_ONLY_COMMANDS: [&str; 7] =
     ["step", "rewind", "branch", "message deliver", "message drop", "message delay", "break"];
 
-/// Answers, from any thread.
+/// A channel for replies from any thread.
 #[derive(Debug)]
 struct ReplyChannel<T>(Sender<T>, Receiver<T>);
 
@@ -32,32 +32,32 @@ impl<T> Default for ReplyChannel<T> {
 
 /// The commands, record readers and SQL query that a console has running against brokers on sockets.
 #[derive(Debug, Default)]
-pub(super) struct ConsoleRequests {
+pub(super) struct ConsoleTasks {
     last_id: u64,
     replies: ReplyChannel<CommandReply>,
-    /// The reply that ended [`ConsoleRequests::await_reply`].
+    /// The reply that ended [`ConsoleTasks::await_reply`].
     awaited: Option<CommandReply>,
     /// Readers that are open.
     tails: Vec<TailId>,
-    /// Answers to lines that the console runs by itself.
+    /// Replies to lines that the console runs by itself.
     background_replies: ReplyChannel<(String, Reply)>,
     sql_query: Option<RepeatingQuery>,
 }
 
-impl ConsoleRequests {
+impl ConsoleTasks {
     fn next_id(&mut self) -> CommandId {
         self.last_id += 1;
         CommandId(self.last_id)
     }
 
-    /// Answers a line at once.
+    /// Replies to a line at once.
     pub(super) fn reply_now(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
         let id = self.next_id();
         drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         id
     }
 
-    /// Runs some work on a thread of its own, and answers a line with its result.
+    /// Runs some work on a thread of its own, and replies to a line with its result.
     pub(super) fn spawn_command(
         &mut self,
         line: &str,
@@ -70,35 +70,40 @@ impl ConsoleRequests {
             drop(sender.send(CommandReply { id, line: owned_line, outcome }));
         });
         if let Err(error) = thread {
-            let outcome = CommandOutcome::Failed { reason: error.to_string(), next: String::new() };
+            let outcome = CommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
             drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         }
         id
     }
 
     /// Writes records; `error`: why that is not allowed.
-    pub(super) fn produce(&mut self, workload: &Workload, draft: &ProduceDraft, error: Option<String>) -> CommandId {
+    pub(super) fn produce(
+        &mut self,
+        workload: &Workload,
+        draft: &ProduceFormInput,
+        error: Option<String>,
+    ) -> CommandId {
         let line = format!("produce {}", draft.topic);
         if let Some(reason) = error {
-            return self.reply_now(&line, CommandOutcome::Failed { reason, next: String::new() });
+            return self.reply_now(&line, CommandOutcome::Failed { reason, hint: String::new() });
         }
         let (id, sender) = (self.next_id(), self.replies.0.clone());
-        workload.send(draft, move |sent| {
+        workload.produce_draft(draft, move |sent| {
             let outcome = match sent {
                 Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
-                Err(reason) => CommandOutcome::Failed { reason, next: String::new() },
+                Err(reason) => CommandOutcome::Failed { reason, hint: String::new() },
             };
             drop(sender.send(CommandReply { id, line, outcome }));
         });
         id
     }
 
-    /// The answers since the last call.
+    /// The replies since the last call.
     pub(super) fn replies(&mut self) -> Vec<CommandReply> {
         self.awaited.take().into_iter().chain(self.replies.1.try_iter()).collect()
     }
 
-    /// Waits until something is answered, for `limit` at most.
+    /// Waits until a reply arrives, for `limit` at most.
     pub(super) fn await_reply(&mut self, limit: Duration) {
         if self.awaited.is_none() {
             self.awaited = self.replies.1.recv_timeout(limit).ok();
@@ -106,8 +111,8 @@ impl ConsoleRequests {
     }
 
     /// Starts reading records.
-    pub(super) fn open_reader(&mut self, workload: &Workload, request: &ReadRequest) -> TailId {
-        let id = workload.open_reader(request);
+    pub(super) fn open_reader(&mut self, workload: &Workload, request: &TopicReadRequest) -> TailId {
+        let id = workload.open_tail(request);
         self.tails.push(id);
         id
     }
@@ -123,11 +128,11 @@ impl ConsoleRequests {
         std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
     }
 
-    /// Runs a line that the user has not typed. [`ConsoleRequests::tapped`] returns its answer.
+    /// Runs a line that the user has not typed. [`ConsoleTasks::take_background_reply`] returns its reply.
     pub(super) fn run_in_background(&self, line: &str, execute: impl FnOnce(Command) -> Reply + Send + 'static) {
         let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
         let work = move || {
-            let reply = run_line(&owned_line, execute);
+            let reply = execute_line(&owned_line, execute);
             drop(sender.send((owned_line, reply)));
         };
         if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {
@@ -135,7 +140,7 @@ impl ConsoleRequests {
         }
     }
 
-    /// The oldest answer to such a line that was not returned yet, with its line.
+    /// The oldest reply to such a line that was not returned yet, with its line.
     pub(super) fn take_background_reply(&self) -> Option<(String, Reply)> {
         self.background_replies.1.try_recv().ok()
     }
@@ -146,13 +151,13 @@ impl ConsoleRequests {
         workload: &Workload,
         query: Option<&str>,
         interval: Duration,
-        witness: EventSource,
+        event_source: EventRowsFn,
     ) {
-        self.sql_query = query.map(|query| RepeatingQuery::start(workload, query, interval, witness));
+        self.sql_query = query.map(|query| RepeatingQuery::start(workload, query, interval, event_source));
     }
 
     /// The state of that query.
-    pub(super) fn sql_state(&self) -> Option<SqlState> {
+    pub(super) fn sql_state(&self) -> Option<SqlQueryState> {
         self.sql_query.as_ref().map(RepeatingQuery::state)
     }
 }

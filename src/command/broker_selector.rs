@@ -16,11 +16,11 @@ use std::str::FromStr;
 pub enum BrokerSelector {
     /// By id: `2`, `1 3`, `1,3`. At least one, each once.
     Ids(Vec<BrokerId>),
-    /// `leader of orders-0`: who leads it when the command runs.
+    /// `leader of orders-0`: its leader when the command runs.
     LeaderOf(PartitionArg),
     /// `controller`: the active controller when the command runs.
     Controller,
-    /// `coordinator of GROUP`: who coordinates it when the command runs.
+    /// `coordinator of GROUP`: its coordinator when the command runs.
     CoordinatorOf(String),
     /// `killed`: every broker that does not run, however it went down.
     Killed,
@@ -95,10 +95,10 @@ fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
     }
 }
 
-/// The command with the brokers it means now: what is undone later is about them, whoever leads then.
+/// Replaces the command's selector with broker ids, so that a later undo applies to the same brokers.
 ///
 /// # Errors
-/// What `resolve` says.
+/// The error of `resolve`.
 pub fn resolve_selector(
     mut command: Command,
     resolve: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,

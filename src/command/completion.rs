@@ -8,25 +8,25 @@
 use super::access::resource_type_name;
 use super::help::COMMAND_TREE;
 use super::predicate::{GroupMetric, SUBJECTS};
-use super::values::{Bug, CLIENTS};
+use super::values::{CLIENTS_KEYWORD, MutantArg};
 use kafkarium_engine::access::acl::{Operation, ResourceType};
 
-/// What can stand at the end of an unfinished line.
+/// The candidates that complete the last word of an unfinished line.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Completion {
+pub struct LineCompletion {
     /// Byte offset in the line from which a value replaces the text.
     pub from: usize,
     /// Name of the argument that stands there: `BROKER`. Empty while a command's own words are typed.
     pub argument: String,
     /// The values, best first.
-    pub values: Vec<CompletionValue>,
+    pub values: Vec<CompletionCandidate>,
     /// Another value can stand there as well: a group that does not exist yet.
     pub allows_other: bool,
 }
 
 /// A value for an argument.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CompletionValue {
+pub struct CompletionCandidate {
     /// What is typed.
     pub text: String,
     /// Its state in a word or two: `already dead`, `leads 8`.
@@ -39,37 +39,38 @@ use kafka_protocol::messages::ApiKey;
 /// Provides the names that exist in a cluster, for completion.
 pub trait CompletionSource {
     /// Brokers: `2`, `already dead`.
-    fn brokers(&self) -> Vec<CompletionValue>;
-    /// Topics that start so.
-    fn topics(&self, start: &str) -> Vec<CompletionValue>;
-    /// Partitions that start so: `orders-0`.
-    fn partitions(&self, start: &str) -> Vec<CompletionValue>;
-    /// Consumer groups that start so.
-    fn groups(&self, start: &str) -> Vec<CompletionValue>;
-    /// Transactional ids that start so.
-    fn transactional_ids(&self, start: &str) -> Vec<CompletionValue>;
-    /// Settings of Kafka's that start so: `retention.ms`.
-    fn settings(&self, start: &str) -> Vec<CompletionValue>;
+    fn brokers(&self) -> Vec<CompletionCandidate>;
+    /// Topics with this prefix.
+    fn topics(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    /// Partitions with this prefix: `orders-0`.
+    fn partitions(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    /// Consumer groups with this prefix.
+    fn groups(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    /// Transactional ids with this prefix.
+    fn transactional_ids(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    /// Kafka's settings with this prefix: `retention.ms`.
+    fn settings(&self, prefix: &str) -> Vec<CompletionCandidate>;
 }
 
 /// Completes the last word of a line.
-pub fn complete(line: &str, names: &dyn CompletionSource) -> Completion {
+pub fn complete(line: &str, names: &dyn CompletionSource) -> LineCompletion {
     let from = line.rfind(char::is_whitespace).map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
     let typed = &line[from..];
     let before: Vec<&str> = line[..from].split_whitespace().collect();
-    let (argument, values) = candidates(&before, typed, names);
-    let starts =
-        |value: &CompletionValue| value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed));
+    let (argument, values) = line_candidates(&before, typed, names);
+    let starts = |value: &CompletionCandidate| {
+        value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed))
+    };
     let mut values: Vec<_> = values.into_iter().filter(starts).collect();
-    // Nobody who looks for a topic means one of the cluster's own first.
+    // Internal topics come last.
     values.sort_by_key(|value| value.text.starts_with("__"));
-    // Whoever reads as a member of a group that nobody knows creates it.
+    // A consumer creates a group that does not exist.
     let allows_other = argument == "--group";
-    Completion { from, argument, values, allows_other }
+    LineCompletion { from, argument, values, allows_other }
 }
 
 /// The name of the argument that `typed` begins, and everything that can stand there after the words `before`.
-fn candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (String, Vec<CompletionValue>) {
+fn line_candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (String, Vec<CompletionCandidate>) {
     let mut verb = &*COMMAND_TREE;
     let mut arguments = before;
     while let [word, rest @ ..] = arguments {
@@ -80,7 +81,7 @@ fn candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (St
     }
     if verb.has_subcommands() && arguments.is_empty() {
         let mut values: Vec<_> =
-            verb.get_subcommands().filter(|verb| verb.get_name() != "help").map(verb_value).collect();
+            verb.get_subcommands().filter(|verb| verb.get_name() != "help").map(verb_candidate).collect();
         if verb.get_positionals().next().is_some() {
             values.extend(argument_values(verb, arguments, typed, names).1);
         }
@@ -90,13 +91,13 @@ fn candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (St
     }
 }
 
-fn verb_value(verb: &clap::Command) -> CompletionValue {
+fn verb_candidate(verb: &clap::Command) -> CompletionCandidate {
     let note = verb.get_about().map(ToString::to_string).unwrap_or_default();
-    CompletionValue { text: verb.get_name().to_owned(), note, is_rejected: false }
+    CompletionCandidate { text: verb.get_name().to_owned(), note, is_rejected: false }
 }
 
-fn plain_value(text: &str) -> CompletionValue {
-    CompletionValue { text: text.to_owned(), ..CompletionValue::default() }
+fn plain_candidate(text: &str) -> CompletionCandidate {
+    CompletionCandidate { text: text.to_owned(), ..CompletionCandidate::default() }
 }
 
 /// The name of the argument that stands at the end, and its values.
@@ -105,10 +106,10 @@ fn argument_values(
     before: &[&str],
     typed: &str,
     names: &dyn CompletionSource,
-) -> (String, Vec<CompletionValue>) {
+) -> (String, Vec<CompletionCandidate>) {
     let flags = || verb.get_arguments().filter(|argument| argument.get_long().is_some() && argument.get_id() != "help");
     if typed.starts_with('-') {
-        let value = |flag: &clap::Arg| CompletionValue {
+        let value = |flag: &clap::Arg| CompletionCandidate {
             text: format!("--{}", flag.get_long().unwrap_or_default()),
             note: flag.get_help().map(ToString::to_string).unwrap_or_default(),
             is_rejected: false,
@@ -126,23 +127,23 @@ fn argument_values(
             argument_candidates(&name, flag, &[], typed, names),
         );
     }
-    // Positional words said so far; a flag ends the words of BROKER and CONDITION.
-    let given: Vec<&str> = before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
+    // Positional words typed so far; a flag ends the words of BROKER and CONDITION.
+    let typed_words: Vec<&str> = before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
     let mut positionals = verb.get_positionals();
     let Some(first) = positionals.next() else { return (String::new(), Vec::new()) };
     let takes_many = |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
-    // The first that has room: one that takes several words takes all that follow.
+    // The first positional that is still open: one that takes several words takes all that follow.
     let mut index = 0;
     let argument = std::iter::once(first).chain(positionals).find(|argument| {
-        let is_it = takes_many(argument) || index == given.len();
-        index += usize::from(!is_it);
-        is_it
+        let is_match = takes_many(argument) || index == typed_words.len();
+        index += usize::from(!is_match);
+        is_match
     });
     match argument {
         Some(argument) => {
             let name = value_name(argument);
-            let given = if takes_many(argument) { &given[index..] } else { &given };
-            let values = argument_candidates(&name, argument, given, typed, names);
+            let typed_words = if takes_many(argument) { &typed_words[index..] } else { &typed_words };
+            let values = argument_candidates(&name, argument, typed_words, typed, names);
             (name, values)
         }
         None => (String::new(), Vec::new()),
@@ -167,12 +168,12 @@ const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
 fn argument_candidates(
     name: &str,
     argument: &clap::Arg,
-    given: &[&str],
+    typed_words: &[&str],
     typed: &str,
     names: &dyn CompletionSource,
-) -> Vec<CompletionValue> {
-    let words = |words: &[&str]| words.iter().map(|word| plain_value(word)).collect::<Vec<_>>();
-    match (name, given) {
+) -> Vec<CompletionCandidate> {
+    let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
+    match (name, typed_words) {
         ("BROKER", []) => {
             let mut values = names.brokers();
             values.extend(words(&["leader", "controller", "coordinator", "killed"]));
@@ -184,25 +185,25 @@ fn argument_candidates(
         ("BROKER", ["leader", "of"]) => names.partitions(typed),
         ("BROKER", ["leader" | "coordinator" | "controller" | "killed", ..]) => Vec::new(),
         ("BROKER" | "ID" | "IDS", _) => names.brokers(),
-        ("BUG", _) => Bug::names().map(plain_value).collect(),
+        ("BUG", _) => MutantArg::names().map(plain_candidate).collect(),
         ("LINK", _) => {
             let mut values = names.brokers();
-            values.push(plain_value(CLIENTS));
+            values.push(plain_candidate(CLIENTS_KEYWORD));
             values
         }
-        ("CONDITION", _) => condition_candidates(given, typed, names),
+        ("CONDITION", _) => condition_candidates(typed_words, typed, names),
         ("MESSAGE", []) => words(&["request", "response"]),
         ("MESSAGE", [_]) => words(&["of"]),
-        ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_value(&format!("{key:?}"))).collect(),
+        ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect(),
         ("ENTITY", []) => words(&["topic", "group", "broker", "brokers", "client-metrics"]),
         ("ENTITY", ["topic"]) => names.topics(typed),
         ("ENTITY", ["group"]) => names.groups(typed),
         ("ENTITY", ["broker"]) => names.brokers(),
-        ("RESOURCE", []) => ResourceType::ALL.iter().map(|kind| plain_value(resource_type_name(*kind))).collect(),
+        ("RESOURCE", []) => ResourceType::ALL.iter().map(|kind| plain_candidate(resource_type_name(*kind))).collect(),
         ("RESOURCE", ["topic"]) => names.topics(typed),
         ("RESOURCE", ["group"]) => names.groups(typed),
         ("RESOURCE", ["transactional-id"]) => names.transactional_ids(typed),
-        ("OPERATION", _) => Operation::ALL.iter().map(|operation| plain_value(operation.name())).collect(),
+        ("OPERATION", _) => Operation::ALL.iter().map(|operation| plain_candidate(operation.name())).collect(),
         ("TOPIC", _) => names.topics(typed),
         ("GROUP", _) => names.groups(typed),
         ("PARTITION", _) => names.partitions(typed),
@@ -214,14 +215,14 @@ fn argument_candidates(
         ("NAME", _) if argument.get_id() == "name" && argument.is_positional() => {
             words(&["dark", "light", "high-contrast", "mono"])
         }
-        _ => argument.get_possible_values().iter().map(|value| plain_value(value.get_name())).collect(),
+        _ => argument.get_possible_values().iter().map(|value| plain_candidate(value.get_name())).collect(),
     }
 }
 
 /// The next word of a condition.
-fn condition_candidates(given: &[&str], typed: &str, names: &dyn CompletionSource) -> Vec<CompletionValue> {
-    let words = |words: &[&str]| words.iter().map(|word| plain_value(word)).collect::<Vec<_>>();
-    match given {
+fn condition_candidates(typed_words: &[&str], typed: &str, names: &dyn CompletionSource) -> Vec<CompletionCandidate> {
+    let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
+    match typed_words {
         [] => words(&SUBJECTS),
         ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"] => {
             names.partitions(typed)
@@ -237,7 +238,7 @@ fn condition_candidates(given: &[&str], typed: &str, names: &dyn CompletionSourc
         ["leader" | "isr" | "replicas", _] | ["controller"] => words(&["=", "!="]),
         ["leader" | "isr" | "replicas", _, _] | ["controller", _] => {
             let mut values = names.brokers();
-            values.push(plain_value("none"));
+            values.push(plain_candidate("none"));
             values
         }
         [count, _] if is_group_metric(count) => words(&COMPARISONS),
@@ -250,31 +251,31 @@ fn condition_candidates(given: &[&str], typed: &str, names: &dyn CompletionSourc
 mod tests {
     use super::*;
 
-    struct FakeSource;
+    struct FakeCompletionSource;
 
-    impl CompletionSource for FakeSource {
-        fn brokers(&self) -> Vec<CompletionValue> {
-            vec![plain_value("1"), plain_value("2"), plain_value("3")]
+    impl CompletionSource for FakeCompletionSource {
+        fn brokers(&self) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("1"), plain_candidate("2"), plain_candidate("3")]
         }
-        fn topics(&self, _: &str) -> Vec<CompletionValue> {
-            vec![plain_value("__consumer_offsets"), plain_value("clicks"), plain_value("orders")]
+        fn topics(&self, _: &str) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("__consumer_offsets"), plain_candidate("clicks"), plain_candidate("orders")]
         }
-        fn partitions(&self, _: &str) -> Vec<CompletionValue> {
-            vec![plain_value("orders-0"), plain_value("orders-1")]
+        fn partitions(&self, _: &str) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("orders-0"), plain_candidate("orders-1")]
         }
-        fn groups(&self, start: &str) -> Vec<CompletionValue> {
-            vec![plain_value("orders-app")].into_iter().filter(|group| group.text.starts_with(start)).collect()
+        fn groups(&self, prefix: &str) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("orders-app")].into_iter().filter(|group| group.text.starts_with(prefix)).collect()
         }
-        fn transactional_ids(&self, _: &str) -> Vec<CompletionValue> {
-            vec![plain_value("transfers")]
+        fn transactional_ids(&self, _: &str) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("transfers")]
         }
-        fn settings(&self, _: &str) -> Vec<CompletionValue> {
-            vec![plain_value("retention.ms")]
+        fn settings(&self, _: &str) -> Vec<CompletionCandidate> {
+            vec![plain_candidate("retention.ms")]
         }
     }
 
     fn completions(line: &str) -> (String, Vec<String>) {
-        let completion = complete(line, &FakeSource);
+        let completion = complete(line, &FakeCompletionSource);
         assert!(line.is_char_boundary(completion.from));
         (completion.argument, completion.values.into_iter().map(|value| value.text).collect())
     }

@@ -52,7 +52,7 @@ pub enum ConsoleCommand {
     /// Sort the rows
     Sort {
         /// The order
-        order: SortOrder,
+        order: PartitionSortOrder,
     },
     /// Show or hide the legend
     Legend {
@@ -87,7 +87,7 @@ pub enum ConsoleCommand {
     Copy {
         /// The kind of client
         #[arg(value_enum, value_name = "CLIENT")]
-        client: Option<ClientKind>,
+        client: Option<ClientLibrary>,
         /// The user that it logs in as [default: app]
         #[arg(value_name = "USER", requires = "client")]
         user: Option<String>,
@@ -107,7 +107,7 @@ impl ConsoleCommand {
 
 /// A kind of client, by what its settings look like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ClientKind {
+pub enum ClientLibrary {
     /// Kafka's own clients and tools
     Java,
     /// librdkafka, and whatever stands on it: kcat, .NET, Rust, C
@@ -122,23 +122,23 @@ pub enum ClientKind {
     Json,
 }
 
-impl ClientKind {
+impl ClientLibrary {
     /// The name of its settings file in a user's folder.
     pub fn settings_file_name(self) -> &'static str {
         match self {
-            ClientKind::Java => "client.properties",
-            ClientKind::Librdkafka => "librdkafka.conf",
-            ClientKind::Python => "kafka_settings.py",
-            ClientKind::Go => "settings.go",
-            ClientKind::Node => "kafka-settings.js",
-            ClientKind::Json => "settings.json",
+            ClientLibrary::Java => "client.properties",
+            ClientLibrary::Librdkafka => "librdkafka.conf",
+            ClientLibrary::Python => "kafka_settings.py",
+            ClientLibrary::Go => "settings.go",
+            ClientLibrary::Node => "kafka-settings.js",
+            ClientLibrary::Json => "settings.json",
         }
     }
 }
 
 /// An order of rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum SortOrder {
+pub enum PartitionSortOrder {
     /// Partitions that need attention first
     Worst,
     /// By name

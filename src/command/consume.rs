@@ -5,10 +5,10 @@
 //!
 //! Not here: the arguments that `kafkarium consume` has too (`subcommands`).
 
-use super::display::LineBuilder;
+use super::display::CommandLine;
 use super::reply::Reply;
 use super::subcommands::{ConsumeOptions, GroupProtocol};
-use super::values::Rate;
+use super::values::RecordRate;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand, ValueEnum};
 use serde_json::json;
 
@@ -18,46 +18,46 @@ pub enum ConsumeCommand {
     /// Read records.
     Records(ConsumeOptions),
     /// Join a group and stay in it.
-    Join(Box<BackgroundConsumer>),
+    Join(Box<BackgroundConsumerSpec>),
     /// Let members leave their group in order; all that were started here, if none is named.
     Stop {
-        /// What `--name` said.
+        /// The consumer's name.
         name: Option<String>,
     },
     /// Kill a member without leaving its group.
     Kill {
-        /// What `--name` said.
+        /// The consumer's name.
         name: String,
     },
     /// Freeze a member: it sends nothing, heartbeats neither.
     Pause {
-        /// What `--name` said.
+        /// The consumer's name.
         name: String,
     },
     /// Let a member go on, at full speed.
     Resume {
-        /// What `--name` said.
+        /// The consumer's name.
         name: String,
     },
     /// Have a member process so many records at most.
     Slow {
-        /// What `--name` said.
+        /// The consumer's name.
         name: String,
         /// How many.
-        rate: Rate,
+        rate: RecordRate,
     },
     /// Have a member of a share group acknowledge its records so from now on.
     Acknowledge {
-        /// What `--name` said.
+        /// The consumer's name.
         name: String,
         /// What becomes of them.
-        with: Acknowledgement,
+        with: AcknowledgeTypeArg,
     },
 }
 
 /// What a member of a share group says of a record (`AcknowledgeType`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Acknowledgement {
+pub enum AcknowledgeTypeArg {
     /// The record is processed
     Accept,
     /// Deliver it again, to any member
@@ -66,25 +66,25 @@ pub enum Acknowledgement {
     Reject,
 }
 
-impl Acknowledgement {
+impl AcknowledgeTypeArg {
     fn name(self) -> &'static str {
         match self {
-            Acknowledgement::Accept => "accept",
-            Acknowledgement::Release => "release",
-            Acknowledgement::Reject => "reject",
+            AcknowledgeTypeArg::Accept => "accept",
+            AcknowledgeTypeArg::Release => "release",
+            AcknowledgeTypeArg::Reject => "reject",
         }
     }
 }
 
 /// A consumer that joins a group and keeps running in the background.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BackgroundConsumer {
-    /// What it reads, and as what.
+pub struct BackgroundConsumerSpec {
+    /// The topics, the group and the other consumer options.
     pub consume: ConsumeOptions,
-    /// What it is called, and calls itself.
+    /// Its name in commands, and its client id.
     pub name: String,
     /// How many records it processes at most.
-    pub rate: Option<Rate>,
+    pub rate: Option<RecordRate>,
 }
 
 /// What can follow `consume` instead of a topic.
@@ -121,7 +121,7 @@ enum ConsumeSubcommand {
         name: String,
         /// The highest number of records
         #[arg(value_name = "N/s")]
-        rate: Rate,
+        rate: RecordRate,
     },
     /// Set how a background reader of a share group acknowledges its records
     Acknowledge {
@@ -130,7 +130,7 @@ enum ConsumeSubcommand {
         name: String,
         /// The acknowledgement of every record that it processes from now on
         #[arg(value_name = "TYPE")]
-        with: Acknowledgement,
+        with: AcknowledgeTypeArg,
     },
 }
 
@@ -147,7 +147,7 @@ impl Args for ConsumeCommand {
             .long("rate")
             .value_name("N/s")
             .requires("reader")
-            .value_parser(clap::value_parser!(Rate))
+            .value_parser(clap::value_parser!(RecordRate))
             .help_heading("Consumer group")
             .help("Process at most this many records");
         ConsumeSubcommand::augment_subcommands(ConsumeOptions::augment_args(command).arg(name).arg(rate))
@@ -163,9 +163,11 @@ impl FromArgMatches for ConsumeCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ConsumeCommand, Error> {
         if matches.subcommand_name().is_none() {
             let consume = ConsumeOptions::from_arg_matches(matches)?;
-            let rate = matches.get_one::<Rate>("rate").copied();
+            let rate = matches.get_one::<RecordRate>("rate").copied();
             return Ok(match matches.get_one::<String>("reader") {
-                Some(name) => ConsumeCommand::Join(Box::new(BackgroundConsumer { consume, name: name.clone(), rate })),
+                Some(name) => {
+                    ConsumeCommand::Join(Box::new(BackgroundConsumerSpec { consume, name: name.clone(), rate }))
+                }
                 None => ConsumeCommand::Records(consume),
             });
         }
@@ -184,7 +186,7 @@ impl FromArgMatches for ConsumeCommand {
     }
 }
 
-impl BackgroundConsumer {
+impl BackgroundConsumerSpec {
     /// The message after the consumer has started.
     pub fn started_message(&self) -> String {
         let group = self.consume.membership.group.as_deref().unwrap_or_default();
@@ -196,7 +198,7 @@ impl BackgroundConsumer {
 
 impl ConsumeCommand {
     /// The member that it is about, if it names one.
-    pub fn reader(&self) -> Option<&str> {
+    pub fn consumer_name(&self) -> Option<&str> {
         match self {
             ConsumeCommand::Records(_) => None,
             ConsumeCommand::Join(join) => Some(&join.name),
@@ -225,8 +227,8 @@ impl ConsumeCommand {
             ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {
                 Some(ConsumeCommand::Resume { name: name.clone() })
             }
-            ConsumeCommand::Acknowledge { name, with } if *with != Acknowledgement::Accept => {
-                Some(ConsumeCommand::Acknowledge { name: name.clone(), with: Acknowledgement::Accept })
+            ConsumeCommand::Acknowledge { name, with } if *with != AcknowledgeTypeArg::Accept => {
+                Some(ConsumeCommand::Acknowledge { name: name.clone(), with: AcknowledgeTypeArg::Accept })
             }
             ConsumeCommand::Records(_)
             | ConsumeCommand::Stop { .. }
@@ -236,21 +238,21 @@ impl ConsumeCommand {
         }
     }
 
-    pub(super) fn to_line(&self) -> LineBuilder {
+    pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            ConsumeCommand::Records(consume) => super::display::consume(consume),
-            ConsumeCommand::Join(join) => {
-                super::display::consume(&join.consume).flag("--name", &join.name).optional("--rate", join.rate)
-            }
+            ConsumeCommand::Records(consume) => super::display::consume_line(consume),
+            ConsumeCommand::Join(join) => super::display::consume_line(&join.consume)
+                .flag("--name", &join.name)
+                .optional_flag("--rate", join.rate),
             ConsumeCommand::Stop { name } => {
-                name.iter().fold(LineBuilder::new("consume stop"), |line, name| line.word(name))
+                name.iter().fold(CommandLine::new("consume stop"), |line, name| line.arg(name))
             }
-            ConsumeCommand::Kill { name } => LineBuilder::new("consume kill").word(name),
-            ConsumeCommand::Pause { name } => LineBuilder::new("consume pause").word(name),
-            ConsumeCommand::Resume { name } => LineBuilder::new("consume resume").word(name),
-            ConsumeCommand::Slow { name, rate } => LineBuilder::new("consume slow").word(name).word(&rate.to_string()),
+            ConsumeCommand::Kill { name } => CommandLine::new("consume kill").arg(name),
+            ConsumeCommand::Pause { name } => CommandLine::new("consume pause").arg(name),
+            ConsumeCommand::Resume { name } => CommandLine::new("consume resume").arg(name),
+            ConsumeCommand::Slow { name, rate } => CommandLine::new("consume slow").arg(name).arg(&rate.to_string()),
             ConsumeCommand::Acknowledge { name, with } => {
-                LineBuilder::new("consume acknowledge").word(name).word(with.name())
+                CommandLine::new("consume acknowledge").arg(name).arg(with.name())
             }
         }
     }

@@ -34,7 +34,7 @@ impl Decimal {
     }
 
     /// As it is written.
-    pub fn text(&self) -> &str {
+    pub fn as_str(&self) -> &str {
         &self.0
     }
 
@@ -51,8 +51,8 @@ impl Decimal {
     /// Whether nothing but zeros stands behind the point.
     pub fn is_integer(&self) -> bool {
         let digits = self.digits();
-        let behind = usize::try_from(digits.first).map_or(0, |first| first.saturating_add(1));
-        digits.all().skip(behind).all(|digit| digit == b'0')
+        let behind = usize::try_from(digits.first_exponent).map_or(0, |first| first.saturating_add(1));
+        digits.significant().skip(behind).all(|digit| digit == b'0')
     }
 
     /// Which of two is larger, to the last digit.
@@ -63,26 +63,28 @@ impl Decimal {
             return signs;
         }
         let longest = one.count.max(two.count);
-        let filled =
-            |digits: &Digits<'_>| digits.all().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>();
-        let sizes = one.first.cmp(&two.first).then_with(|| filled(&one).cmp(&filled(&two)));
+        let filled = |digits: &DecimalDigits<'_>| {
+            digits.significant().chain(std::iter::repeat(b'0')).take(longest).collect::<Vec<u8>>()
+        };
+        let sizes = one.first_exponent.cmp(&two.first_exponent).then_with(|| filled(&one).cmp(&filled(&two)));
         if one.is_negative { sizes.reverse() } else { sizes }
     }
 
     /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it for sure.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
         let (value, step) = (self.digits(), step.digits());
-        let lowest = value.last().min(step.last());
-        let scaled = |digits: &Digits<'_>| {
-            let zeros = u32::try_from(digits.last().checked_sub(lowest)?).ok()?;
-            let value =
-                digits.all().try_fold(0_i128, |value, digit| value.checked_mul(10)?.checked_add((digit - b'0').into()));
+        let lowest = value.last_exponent().min(step.last_exponent());
+        let scaled = |digits: &DecimalDigits<'_>| {
+            let zeros = u32::try_from(digits.last_exponent().checked_sub(lowest)?).ok()?;
+            let value = digits
+                .significant()
+                .try_fold(0_i128, |value, digit| value.checked_mul(10)?.checked_add((digit - b'0').into()));
             value?.checked_mul(10_i128.checked_pow(zeros)?)
         };
         Some(value.count == 0 || scaled(&value)?.checked_rem(scaled(&step)?)? == 0)
     }
 
-    fn digits(&self) -> Digits<'_> {
+    fn digits(&self) -> DecimalDigits<'_> {
         let (is_negative, text) = self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         // An exponent beyond 64 bits is as good as the largest one.
@@ -92,19 +94,19 @@ impl Decimal {
         let zeros = integer.bytes().chain(fraction.bytes()).take_while(|digit| *digit == b'0').count();
         let count = integer.len() + fraction.len() - zeros;
         let places = |count: usize| i64::try_from(count).expect("no text is so long");
-        Digits {
+        DecimalDigits {
             is_negative,
             integer,
             fraction,
             zeros,
             count,
-            first: exponent + places(integer.len()) - places(zeros) - 1,
+            first_exponent: exponent + places(integer.len()) - places(zeros) - 1,
         }
     }
 }
 
-/// Its digits from the first that is no zero on.
-struct Digits<'a> {
+/// The significant digits of a [`Decimal`], with their sign and exponent.
+struct DecimalDigits<'a> {
     is_negative: bool,
     integer: &'a str,
     fraction: &'a str,
@@ -112,17 +114,17 @@ struct Digits<'a> {
     zeros: usize,
     count: usize,
     /// The power of ten that the first one counts.
-    first: i64,
+    first_exponent: i64,
 }
 
-impl Digits<'_> {
-    fn all(&self) -> impl Iterator<Item = u8> {
+impl DecimalDigits<'_> {
+    fn significant(&self) -> impl Iterator<Item = u8> {
         self.integer.bytes().chain(self.fraction.bytes()).skip(self.zeros)
     }
 
     /// The power of ten that the last one counts.
-    fn last(&self) -> i64 {
-        self.first + 1 - i64::try_from(self.count).expect("no text is so long")
+    fn last_exponent(&self) -> i64 {
+        self.first_exponent + 1 - i64::try_from(self.count).expect("no text is so long")
     }
 
     fn sign(&self) -> i8 {
@@ -134,7 +136,7 @@ impl Digits<'_> {
     }
 }
 
-/// How long the number is with which a text begins.
+/// The length of the number at the start of a text.
 fn number_length(text: &str) -> Option<usize> {
     let digits = |at: usize| text.as_bytes()[at..].iter().take_while(|sign| sign.is_ascii_digit()).count();
     let mut at = usize::from(text.starts_with('-'));
@@ -205,12 +207,15 @@ mod tests {
         for (text, number) in
             [("+5", "5"), (".5", "0.5"), ("007", "7"), ("-0012.", "-12"), ("00", "0"), ("5.e3", "5e3")]
         {
-            assert_eq!(Decimal::parse_lenient(text).map(|number| number.text().to_owned()).as_deref(), Some(number));
+            assert_eq!(Decimal::parse_lenient(text).map(|number| number.as_str().to_owned()).as_deref(), Some(number));
         }
         for text in ["", ".", "+", "-", "x", "--5", "+-5", "inf", "1 2", "e5"] {
             assert_eq!(Decimal::parse_lenient(text), None, "{text}");
         }
-        assert_eq!(Decimal::parse_prefix("-1.5e3,2").map(|number| number.text().to_owned()).as_deref(), Some("-1.5e3"));
+        assert_eq!(
+            Decimal::parse_prefix("-1.5e3,2").map(|number| number.as_str().to_owned()).as_deref(),
+            Some("-1.5e3")
+        );
         assert_eq!(
             (number("-9223372036854775808").to_i64(), number("9223372036854775808").to_i64()),
             (Some(i64::MIN), None)

@@ -6,28 +6,28 @@
 
 use super::subcommands::{
     AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConsumeOptions, DiskCommand, DropCommand,
-    ElectCommand, GroupCommand, GroupOptions, GroupProtocol, LinkCommand, MessageCommand, OnOff, ProduceCommand,
+    ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand, OnOff, ProduceCommand,
     ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand, TransactionCommand,
 };
-use super::values::{LinkSpec, Setting, duration_argument};
-use super::{ClientKind, Command, ConsoleCommand, PartitionArg, values};
+use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
+use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
 use crate::Acks;
 use clap::ValueEnum;
 use std::fmt;
 use std::time::Duration;
 
-/// A line under construction.
-pub(super) struct LineBuilder {
+/// Builds the text of a command from its verb, arguments and flags.
+pub(super) struct CommandLine {
     verb: String,
     /// Words without a flag, not yet quoted.
-    words: Vec<String>,
+    raw_args: Vec<String>,
     /// Flags and their values, quoted.
     flags: Vec<String>,
 }
 
-/// Quotes a word unless it is one for us and for a shell without it. The signs of predicates stay bare for their looks:
-/// a shell is given `'alive >= 2'`.
-pub(super) fn quote(text: &str) -> String {
+/// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for readability: a
+/// shell is given `'alive >= 2'`.
+pub(super) fn shell_quote(text: &str) -> String {
     let sign = matches!(text, "=" | "!=" | "<" | "<=" | ">" | ">=");
     let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,=+@%{}".contains(&byte);
     if sign || (!text.is_empty() && text.bytes().all(bare)) {
@@ -37,64 +37,68 @@ pub(super) fn quote(text: &str) -> String {
     quoted.unwrap_or_else(|_| text.to_owned())
 }
 
-impl LineBuilder {
-    pub(super) fn new(verb: &str) -> LineBuilder {
-        LineBuilder { verb: verb.to_owned(), words: Vec::new(), flags: Vec::new() }
+impl CommandLine {
+    pub(super) fn new(verb: &str) -> CommandLine {
+        CommandLine { verb: verb.to_owned(), raw_args: Vec::new(), flags: Vec::new() }
     }
 
     /// Words of a value that is written without quotes.
-    pub(super) fn words(mut self, words: impl fmt::Display) -> LineBuilder {
-        self.words.extend(words.to_string().split_whitespace().map(str::to_owned));
+    pub(super) fn raw_args(mut self, words: impl fmt::Display) -> CommandLine {
+        self.raw_args.extend(words.to_string().split_whitespace().map(str::to_owned));
         self
     }
 
     /// One word of any text.
-    pub(super) fn word(mut self, text: &str) -> LineBuilder {
-        self.words.push(text.to_owned());
+    pub(super) fn arg(mut self, text: &str) -> CommandLine {
+        self.raw_args.push(text.to_owned());
         self
     }
 
     /// A flag with a value of any text.
-    pub(super) fn flag(mut self, flag: &str, value: impl fmt::Display) -> LineBuilder {
+    pub(super) fn flag(mut self, flag: &str, value: impl fmt::Display) -> CommandLine {
         let value = value.to_string();
         // What begins with a dash would be taken for another flag.
         let dashed = value.starts_with('-');
-        self.flags.push(if dashed { quote(&format!("{flag}={value}")) } else { format!("{flag} {}", quote(&value)) });
+        self.flags.push(if dashed {
+            shell_quote(&format!("{flag}={value}"))
+        } else {
+            format!("{flag} {}", shell_quote(&value))
+        });
         self
     }
 
-    pub(super) fn optional(self, flag: &str, value: Option<impl fmt::Display>) -> LineBuilder {
+    pub(super) fn optional_flag(self, flag: &str, value: Option<impl fmt::Display>) -> CommandLine {
         match value {
             Some(value) => self.flag(flag, value),
             None => self,
         }
     }
 
-    fn repeated_flag<T: fmt::Display>(self, flag: &str, values: &[T]) -> LineBuilder {
+    fn repeated_flag<T: fmt::Display>(self, flag: &str, values: &[T]) -> CommandLine {
         values.iter().fold(self, |line, value| line.flag(flag, value))
     }
 
-    pub(super) fn switch(mut self, flag: &str, on: bool) -> LineBuilder {
+    pub(super) fn switch(mut self, flag: &str, on: bool) -> CommandLine {
         if on {
             self.flags.push(flag.to_owned());
         }
         self
     }
 
-    fn partitions(self, partitions: &[PartitionArg]) -> LineBuilder {
-        partitions.iter().fold(self, |line, partition| line.word(&partition.to_string()))
+    fn partitions(self, partitions: &[PartitionArg]) -> CommandLine {
+        partitions.iter().fold(self, |line, partition| line.arg(&partition.to_string()))
     }
 
-    fn reassign_options(self, moving: &ReassignOptions) -> LineBuilder {
-        let ReassignOptions { plan, throttle, batch } = moving;
-        self.switch("--plan", *plan).optional("--throttle", *throttle).optional("--batch", *batch)
+    fn reassign_options(self, options: &ReassignOptions) -> CommandLine {
+        let ReassignOptions { plan, throttle, batch } = options;
+        self.switch("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
     }
 
     /// The line. Words that look like flags go last, behind `--`.
     fn finish(self) -> String {
         // A skew is expected to begin with a dash.
-        let dashed = self.verb != "clock skew" && self.words.iter().any(|word| word.starts_with('-'));
-        let words = self.words.iter().map(|word| quote(word));
+        let dashed = self.verb != "clock skew" && self.raw_args.iter().any(|word| word.starts_with('-'));
+        let words = self.raw_args.iter().map(|word| shell_quote(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
         } else {
@@ -106,263 +110,266 @@ impl LineBuilder {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&line(self).finish())
+        f.write_str(&command_line(self).finish())
     }
 }
 
-fn line(command: &Command) -> LineBuilder {
+fn command_line(command: &Command) -> CommandLine {
     match command {
-        Command::Stop { who } => LineBuilder::new("stop").words(who),
-        Command::Kill { who } => LineBuilder::new("kill").words(who),
-        Command::Powerloss { who } => LineBuilder::new("powerloss").words(who),
-        Command::Wipe { who } => LineBuilder::new("wipe").words(who),
-        Command::Suspend { who } => LineBuilder::new("suspend").words(who),
-        Command::Resume { who } => LineBuilder::new("resume").words(who),
-        Command::Start { who } => LineBuilder::new("start").words(who),
-        Command::Restart { who } => LineBuilder::new("restart").words(who),
-        Command::Broker(command) => broker(command),
-        Command::Pause => LineBuilder::new("pause"),
-        Command::Run { far } => LineBuilder::new("run").words(far),
-        Command::Step { count, back, message } => step(*count, *back, message.as_deref()),
-        Command::Rewind { by, to, violation, end } => rewind(*by, *to, *violation, *end),
-        Command::Branch => LineBuilder::new("branch"),
-        Command::Speed { speed } => LineBuilder::new("speed").words(speed),
-        Command::Link(command) => link(command),
+        Command::Stop { who } => CommandLine::new("stop").raw_args(who),
+        Command::Kill { who } => CommandLine::new("kill").raw_args(who),
+        Command::Powerloss { who } => CommandLine::new("powerloss").raw_args(who),
+        Command::Wipe { who } => CommandLine::new("wipe").raw_args(who),
+        Command::Suspend { who } => CommandLine::new("suspend").raw_args(who),
+        Command::Resume { who } => CommandLine::new("resume").raw_args(who),
+        Command::Start { who } => CommandLine::new("start").raw_args(who),
+        Command::Restart { who } => CommandLine::new("restart").raw_args(who),
+        Command::Broker(command) => broker_line(command),
+        Command::Pause => CommandLine::new("pause"),
+        Command::Run { far } => CommandLine::new("run").raw_args(far),
+        Command::Step { count, back, message } => step_line(*count, *back, message.as_deref()),
+        Command::Rewind { by, to, violation, end } => rewind_line(*by, *to, *violation, *end),
+        Command::Branch => CommandLine::new("branch"),
+        Command::Speed { speed } => CommandLine::new("speed").raw_args(speed),
+        Command::Link(command) => link_line(command),
         Command::Drop(DropCommand::Next { traffic, broker, count }) => {
-            let line = LineBuilder::new("drop next").words(traffic).optional("--broker", *broker);
+            let line = CommandLine::new("drop next").raw_args(traffic).optional_flag("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
-        Command::Message(command) => message(command),
-        Command::Break { api: Some(api), off } => LineBuilder::new("break").words(api).switch("--off", *off),
-        Command::Break { api: None, off } => LineBuilder::new("break").switch("--off", *off),
-        Command::Disk(command) => disk(command),
+        Command::Message(command) => message_line(command),
+        Command::Break { api: Some(api), off } => CommandLine::new("break").raw_args(api).switch("--off", *off),
+        Command::Break { api: None, off } => CommandLine::new("break").switch("--off", *off),
+        Command::Disk(command) => disk_line(command),
         Command::Clock(ClockCommand::Skew(ClockSkew { brokers, skew })) => {
-            LineBuilder::new("clock skew").words(brokers).words(skew)
+            CommandLine::new("clock skew").raw_args(brokers).raw_args(skew)
         }
         Command::Cert(command) => command.to_line(),
         Command::User(command) => command.to_line(),
-        Command::Plant { bug } => LineBuilder::new("plant").words(bug),
+        Command::Plant { bug } => CommandLine::new("plant").raw_args(bug),
         Command::Chaos { seed, lasts } => {
-            LineBuilder::new("chaos").optional("--seed", *seed).flag("--for", duration_argument(*lasts))
+            CommandLine::new("chaos").optional_flag("--seed", *seed).flag("--for", format_duration_arg(*lasts))
         }
-        Command::Heal => LineBuilder::new("heal"),
-        Command::Demo => LineBuilder::new("demo"),
-        Command::Undo => LineBuilder::new("undo"),
-        Command::Topic(command) => topic(command),
-        Command::Config(command) => config(command),
-        Command::Reassign(command) => reassign(command),
+        Command::Heal => CommandLine::new("heal"),
+        Command::Demo => CommandLine::new("demo"),
+        Command::Undo => CommandLine::new("undo"),
+        Command::Topic(command) => topic_line(command),
+        Command::Config(command) => config_line(command),
+        Command::Reassign(command) => reassign_line(command),
         Command::Drain { who, leaders, moving } => {
-            LineBuilder::new("drain").words(who).switch("--leaders", *leaders).reassign_options(moving)
+            CommandLine::new("drain").raw_args(who).switch("--leaders", *leaders).reassign_options(moving)
         }
         Command::Spread { topics, moving } => {
-            topics.iter().fold(LineBuilder::new("spread"), |line, topic| line.word(topic)).reassign_options(moving)
+            topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).reassign_options(moving)
         }
-        Command::Elect(command) => elect(command),
-        Command::Group(command) => group(command),
-        Command::Transaction(command) => transaction(command),
+        Command::Elect(command) => elect_line(command),
+        Command::Group(command) => group_line(command),
+        Command::Transaction(command) => transaction_line(command),
         Command::Acl(command) => command.to_line(),
         Command::Quota(command) => command.to_line(),
-        Command::Quorum(QuorumCommand::Describe) => LineBuilder::new("quorum describe"),
+        Command::Quorum(QuorumCommand::Describe) => CommandLine::new("quorum describe"),
         Command::Produce(ProduceCommand::Stop { name }) => {
-            with_optional_word(LineBuilder::new("produce stop"), name.as_deref())
+            with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
-        Command::Produce(ProduceCommand::Records(records)) => produce(records),
+        Command::Produce(ProduceCommand::Records(records)) => produce_line(records),
         Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
-            LineBuilder::new("wait").words(predicate).flag("--within", duration_argument(*within))
+            CommandLine::new("wait").raw_args(predicate).flag("--within", format_duration_arg(*within))
         }
-        Command::Status => LineBuilder::new("status"),
+        Command::Status => CommandLine::new("status"),
         Command::Pipelines { name, tapping } => {
-            tapping.append_args(name.iter().fold(LineBuilder::new("pipelines"), |line, name| line.word(name)))
+            tapping.append_args(name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)))
         }
-        Command::Expect { predicate } => LineBuilder::new("expect").words(predicate),
-        Command::Console(command) => console(command),
+        Command::Expect { predicate } => CommandLine::new("expect").raw_args(predicate),
+        Command::Console(command) => console_line(command),
     }
 }
 
 /// A line with one word more, if there is one.
-fn with_optional_word(line: LineBuilder, word: Option<&str>) -> LineBuilder {
-    word.into_iter().fold(line, LineBuilder::word)
+fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
+    word.into_iter().fold(line, CommandLine::arg)
 }
 
-fn elect(command: &ElectCommand) -> LineBuilder {
+fn elect_line(command: &ElectCommand) -> CommandLine {
     match command {
-        ElectCommand::Preferred { partitions } => LineBuilder::new("elect preferred").partitions(partitions),
-        ElectCommand::Align => LineBuilder::new("elect align"),
-        ElectCommand::Unclean { partitions } => LineBuilder::new("elect unclean").partitions(partitions),
+        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").partitions(partitions),
+        ElectCommand::Align => CommandLine::new("elect align"),
+        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").partitions(partitions),
     }
 }
 
-fn rewind(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> LineBuilder {
+fn rewind_line(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
     let line = by.map_or_else(
-        || LineBuilder::new("rewind"),
-        |by| LineBuilder::new("rewind").word(&values::duration_argument(by)),
+        || CommandLine::new("rewind"),
+        |by| CommandLine::new("rewind").arg(&values::format_duration_arg(by)),
     );
-    line.optional("--to", to.map(values::duration_argument)).switch("--violation", violation).switch("--end", end)
+    line.optional_flag("--to", to.map(values::format_duration_arg))
+        .switch("--violation", violation)
+        .switch("--end", end)
 }
 
-fn broker(command: &BrokerCommand) -> LineBuilder {
+fn broker_line(command: &BrokerCommand) -> CommandLine {
     match command {
-        BrokerCommand::Add => LineBuilder::new("broker add"),
-        BrokerCommand::Remove { who } => LineBuilder::new("broker remove").words(who),
-        BrokerCommand::List => LineBuilder::new("broker list"),
+        BrokerCommand::Add => CommandLine::new("broker add"),
+        BrokerCommand::Remove { who } => CommandLine::new("broker remove").raw_args(who),
+        BrokerCommand::List => CommandLine::new("broker list"),
     }
 }
 
-fn step(count: u64, back: bool, message: Option<&str>) -> LineBuilder {
-    let line = if count == 1 { LineBuilder::new("step") } else { LineBuilder::new("step").word(&count.to_string()) };
+fn step_line(count: u64, back: bool, message: Option<&str>) -> CommandLine {
+    let line = if count == 1 { CommandLine::new("step") } else { CommandLine::new("step").arg(&count.to_string()) };
     let line = line.switch("--back", back);
     match message {
         Some("") => line.switch("--message", true),
-        words => line.optional("--message", words),
+        words => line.optional_flag("--message", words),
     }
 }
 
-fn message(command: &MessageCommand) -> LineBuilder {
+fn message_line(command: &MessageCommand) -> CommandLine {
     match command {
-        MessageCommand::Deliver { id } => LineBuilder::new("message deliver").words(id),
-        MessageCommand::Drop { id } => LineBuilder::new("message drop").words(id),
+        MessageCommand::Deliver { id } => CommandLine::new("message deliver").raw_args(id),
+        MessageCommand::Drop { id } => CommandLine::new("message drop").raw_args(id),
         MessageCommand::Delay { id, by } => {
-            LineBuilder::new("message delay").words(id).word(&values::duration_argument(*by))
+            CommandLine::new("message delay").raw_args(id).arg(&values::format_duration_arg(*by))
         }
     }
 }
 
-fn link(command: &LinkCommand) -> LineBuilder {
-    let line = |verb: &str, link: &LinkSpec| LineBuilder::new("link").words(verb).words(link);
+fn link_line(command: &LinkCommand) -> CommandLine {
+    let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").raw_args(verb).raw_args(link);
     match command {
         LinkCommand::Cut { link } => line("cut", link),
-        LinkCommand::Delay { link, by, jitter } => {
-            line("delay", link).words(duration_argument(*by)).optional("--jitter", jitter.map(duration_argument))
-        }
-        LinkCommand::Lose { link, share } => line("lose", link).words(share),
-        LinkCommand::Reorder { link, share } => line("reorder", link).words(share),
+        LinkCommand::Delay { link, by, jitter } => line("delay", link)
+            .raw_args(format_duration_arg(*by))
+            .optional_flag("--jitter", jitter.map(format_duration_arg)),
+        LinkCommand::Lose { link, share } => line("lose", link).raw_args(share),
+        LinkCommand::Reorder { link, share } => line("reorder", link).raw_args(share),
         LinkCommand::Hold { link } => line("hold", link),
         LinkCommand::Release { link } => line("release", link),
-        LinkCommand::Throttle { link, rate } => line("throttle", link).words(rate),
+        LinkCommand::Throttle { link, rate } => line("throttle", link).raw_args(rate),
         LinkCommand::Heal { link } => line("heal", link),
     }
 }
 
-fn disk(command: &DiskCommand) -> LineBuilder {
+fn disk_line(command: &DiskCommand) -> CommandLine {
     match command {
-        DiskCommand::Slow { who, by } => LineBuilder::new("disk slow").words(who).words(duration_argument(*by)),
-        DiskCommand::Full { who } => LineBuilder::new("disk full").words(who),
-        DiskCommand::Fail { who } => LineBuilder::new("disk fail").words(who),
-        DiskCommand::Corrupt { who, partition, offset } => LineBuilder::new("disk corrupt")
-            .words(who)
-            .optional("--partition", partition.as_ref())
-            .optional("--offset", *offset),
-        DiskCommand::Heal { who } => LineBuilder::new("disk heal").words(who),
+        DiskCommand::Slow { who, by } => CommandLine::new("disk slow").raw_args(who).raw_args(format_duration_arg(*by)),
+        DiskCommand::Full { who } => CommandLine::new("disk full").raw_args(who),
+        DiskCommand::Fail { who } => CommandLine::new("disk fail").raw_args(who),
+        DiskCommand::Corrupt { who, partition, offset } => CommandLine::new("disk corrupt")
+            .raw_args(who)
+            .optional_flag("--partition", partition.as_ref())
+            .optional_flag("--offset", *offset),
+        DiskCommand::Heal { who } => CommandLine::new("disk heal").raw_args(who),
     }
 }
 
-fn topic(command: &TopicCommand) -> LineBuilder {
+fn topic_line(command: &TopicCommand) -> CommandLine {
     match command {
-        TopicCommand::List { internal } => LineBuilder::new("topic list").switch("--internal", *internal),
-        TopicCommand::Describe { name } => LineBuilder::new("topic describe").word(name),
-        TopicCommand::Create { name, partitions, replicas, assignment, config } => LineBuilder::new("topic create")
-            .word(name)
-            .optional("--partitions", *partitions)
-            .optional("--replicas", *replicas)
-            .optional("--assignment", assignment.as_ref())
+        TopicCommand::List { internal } => CommandLine::new("topic list").switch("--internal", *internal),
+        TopicCommand::Describe { name } => CommandLine::new("topic describe").arg(name),
+        TopicCommand::Create { name, partitions, replicas, assignment, config } => CommandLine::new("topic create")
+            .arg(name)
+            .optional_flag("--partitions", *partitions)
+            .optional_flag("--replicas", *replicas)
+            .optional_flag("--assignment", assignment.as_ref())
             .repeated_flag("--config", config),
-        TopicCommand::Alter { name, partitions, config } => LineBuilder::new("topic alter")
-            .word(name)
-            .optional("--partitions", *partitions)
+        TopicCommand::Alter { name, partitions, config } => CommandLine::new("topic alter")
+            .arg(name)
+            .optional_flag("--partitions", *partitions)
             .repeated_flag("--config", config),
         TopicCommand::Replicate { name, replicas, moving } => {
-            LineBuilder::new("topic replicate").word(name).words(replicas).reassign_options(moving)
+            CommandLine::new("topic replicate").arg(name).raw_args(replicas).reassign_options(moving)
         }
-        TopicCommand::Delete { name } => LineBuilder::new("topic delete").word(name),
+        TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
         TopicCommand::DeleteRecords { partition, before } => {
-            LineBuilder::new("topic delete-records").word(&partition.to_string()).optional("--before", *before)
+            CommandLine::new("topic delete-records").arg(&partition.to_string()).optional_flag("--before", *before)
         }
     }
 }
 
-fn reassign(command: &ReassignCommand) -> LineBuilder {
+fn reassign_line(command: &ReassignCommand) -> CommandLine {
     match command {
-        ReassignCommand::Start { partitions, to, moving } => LineBuilder::new("reassign start")
+        ReassignCommand::Start { partitions, to, moving } => CommandLine::new("reassign start")
             .partitions(partitions)
             .flag("--to", values::join_ids(to))
             .reassign_options(moving),
         ReassignCommand::Topic { topics, to, moving } => {
-            let line = topics.iter().fold(LineBuilder::new("reassign topic"), |line, topic| line.word(topic));
+            let line = topics.iter().fold(CommandLine::new("reassign topic"), |line, topic| line.arg(topic));
             line.flag("--to", values::join_ids(to)).reassign_options(moving)
         }
-        ReassignCommand::List => LineBuilder::new("reassign list"),
-        ReassignCommand::Cancel { partitions } => LineBuilder::new("reassign cancel").partitions(partitions),
+        ReassignCommand::List => CommandLine::new("reassign list"),
+        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").partitions(partitions),
     }
 }
 
-fn group(command: &GroupCommand) -> LineBuilder {
+fn group_line(command: &GroupCommand) -> CommandLine {
     match command {
-        GroupCommand::List => LineBuilder::new("group list"),
-        GroupCommand::Describe { name } => LineBuilder::new("group describe").word(name),
+        GroupCommand::List => CommandLine::new("group list"),
+        GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
         GroupCommand::Reset { name, topic, to, execute } => {
-            LineBuilder::new("group reset").word(name).word(topic).flag("--to", to).switch("--execute", *execute)
+            CommandLine::new("group reset").arg(name).arg(topic).flag("--to", to).switch("--execute", *execute)
         }
-        GroupCommand::Delete { name } => LineBuilder::new("group delete").word(name),
+        GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),
     }
 }
 
-fn transaction(command: &TransactionCommand) -> LineBuilder {
+fn transaction_line(command: &TransactionCommand) -> CommandLine {
     match command {
-        TransactionCommand::List => LineBuilder::new("transaction list"),
-        TransactionCommand::Describe { name } => LineBuilder::new("transaction describe").word(name),
-        TransactionCommand::Abort { name: Some(name), .. } => LineBuilder::new("transaction abort").word(name),
-        TransactionCommand::Abort { name: None, partition, start_offset } => LineBuilder::new("transaction abort")
-            .optional("--partition", partition.as_ref())
-            .optional("--start-offset", *start_offset),
+        TransactionCommand::List => CommandLine::new("transaction list"),
+        TransactionCommand::Describe { name } => CommandLine::new("transaction describe").arg(name),
+        TransactionCommand::Abort { name: Some(name), .. } => CommandLine::new("transaction abort").arg(name),
+        TransactionCommand::Abort { name: None, partition, start_offset } => CommandLine::new("transaction abort")
+            .optional_flag("--partition", partition.as_ref())
+            .optional_flag("--start-offset", *start_offset),
     }
 }
 
-fn config(command: &ConfigCommand) -> LineBuilder {
+fn config_line(command: &ConfigCommand) -> CommandLine {
     match command {
         ConfigCommand::Describe { entity, all } => {
-            LineBuilder::new("config describe").words(entity).switch("--all", *all)
+            CommandLine::new("config describe").raw_args(entity).switch("--all", *all)
         }
-        ConfigCommand::Alter { entity, set, delete } => {
-            LineBuilder::new("config alter").words(entity).repeated_flag("--set", set).repeated_flag("--delete", delete)
-        }
+        ConfigCommand::Alter { entity, set, delete } => CommandLine::new("config alter")
+            .raw_args(entity)
+            .repeated_flag("--set", set)
+            .repeated_flag("--delete", delete),
     }
 }
 
-fn produce(records: &ProduceOptions) -> LineBuilder {
+fn produce_line(records: &ProduceOptions) -> CommandLine {
     let ProduceOptions { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
         Acks::None => Some("0"),
     };
-    LineBuilder::new("produce")
-        .word(topic)
-        .optional("--key", key.as_ref())
-        .optional("--value", value.as_ref())
+    CommandLine::new("produce")
+        .arg(topic)
+        .optional_flag("--key", key.as_ref())
+        .optional_flag("--value", value.as_ref())
         .switch("--tombstone", *tombstone)
-        .repeated_flag::<Setting>("--header", header)
-        .optional("--partition", *partition)
-        .optional("--rate", load.rate)
-        .optional("--count", load.count)
-        .optional("--size", load.size)
-        .optional("--acks", acks)
-        .optional("--open-transaction", open_transaction.as_ref())
-        .optional("--name", load.name.as_ref())
+        .repeated_flag::<KeyValueArg>("--header", header)
+        .optional_flag("--partition", *partition)
+        .optional_flag("--rate", load.rate)
+        .optional_flag("--count", load.count)
+        .optional_flag("--size", load.size)
+        .optional_flag("--acks", acks)
+        .optional_flag("--open-transaction", open_transaction.as_ref())
+        .optional_flag("--name", load.name.as_ref())
 }
 
-pub(super) fn consume(command: &ConsumeOptions) -> LineBuilder {
+pub(super) fn consume_line(command: &ConsumeOptions) -> CommandLine {
     let ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership } = command;
     let from = (*from != values::StartPosition::Earliest).then_some(from);
-    let line = LineBuilder::new("consume")
-        .word(topic)
-        .optional("--from", from)
+    let line = CommandLine::new("consume")
+        .arg(topic)
+        .optional_flag("--from", from)
         .repeated_flag("--partition", partition)
-        .optional("--max", *max)
+        .optional_flag("--max", *max)
         .switch("--follow", *follow)
         .switch("--read-committed", *read_committed)
-        .optional("--rack", rack.as_ref());
-    let GroupOptions { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
+        .optional_flag("--rack", rack.as_ref());
+    let GroupMemberOptions { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
         return line;
     };
     let reset = match reset {
@@ -376,50 +383,49 @@ pub(super) fn consume(command: &ConsumeOptions) -> LineBuilder {
         GroupProtocol::Consumer => Some("consumer"),
         GroupProtocol::Share => Some("share"),
     };
-    let session_timeout =
-        (*session_timeout != GroupOptions::SESSION_TIMEOUT).then(|| values::duration_argument(*session_timeout));
+    let session_timeout = (*session_timeout != GroupMemberOptions::SESSION_TIMEOUT)
+        .then(|| values::format_duration_arg(*session_timeout));
     line.flag("--group", group)
-        .optional("--reset", reset)
-        .optional("--instance-id", instance_id.as_ref())
-        .optional("--session-timeout", session_timeout)
-        .optional("--protocol", protocol)
+        .optional_flag("--reset", reset)
+        .optional_flag("--instance-id", instance_id.as_ref())
+        .optional_flag("--session-timeout", session_timeout)
+        .optional_flag("--protocol", protocol)
 }
 
-fn console(command: &ConsoleCommand) -> LineBuilder {
-    let switch =
-        |verb: &str, state: &OnOff| LineBuilder::new(verb).word(if *state == OnOff::On { "on" } else { "off" });
+fn console_line(command: &ConsoleCommand) -> CommandLine {
+    let switch = |verb: &str, state: &OnOff| CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" });
     match command {
-        ConsoleCommand::Theme { name } => LineBuilder::new("theme").word(name),
+        ConsoleCommand::Theme { name } => CommandLine::new("theme").arg(name),
         ConsoleCommand::Mouse { state } => switch("mouse", state),
-        ConsoleCommand::Screenshot { file } => LineBuilder::new("screenshot").word(&file.to_string_lossy()),
-        ConsoleCommand::Record { file } => LineBuilder::new("record").word(&file.to_string_lossy()),
-        ConsoleCommand::Keep { file } => LineBuilder::new("keep").word(&file.to_string_lossy()),
+        ConsoleCommand::Screenshot { file } => CommandLine::new("screenshot").arg(&file.to_string_lossy()),
+        ConsoleCommand::Record { file } => CommandLine::new("record").arg(&file.to_string_lossy()),
+        ConsoleCommand::Keep { file } => CommandLine::new("keep").arg(&file.to_string_lossy()),
         ConsoleCommand::Save { name, force } => {
-            name.iter().fold(LineBuilder::new("save"), |line, word| line.word(word)).switch("--force", *force)
+            name.iter().fold(CommandLine::new("save"), |line, word| line.arg(word)).switch("--force", *force)
         }
-        ConsoleCommand::Filter { text } => with_optional_word(LineBuilder::new("filter"), text.as_deref()),
+        ConsoleCommand::Filter { text } => with_optional_arg(CommandLine::new("filter"), text.as_deref()),
         ConsoleCommand::Sort { order } => {
-            LineBuilder::new("sort").word(order.to_possible_value().expect("every order has a name").get_name())
+            CommandLine::new("sort").arg(order.to_possible_value().expect("every order has a name").get_name())
         }
         ConsoleCommand::Legend { state } => switch("legend", state),
         ConsoleCommand::Motion { state } => switch("motion", state),
         ConsoleCommand::Xray { partition, offset } => {
             let line =
-                with_optional_word(LineBuilder::new("xray"), partition.as_ref().map(ToString::to_string).as_deref());
+                with_optional_arg(CommandLine::new("xray"), partition.as_ref().map(ToString::to_string).as_deref());
             if let Some(offset) = offset { line.flag("--offset", offset) } else { line }
         }
-        ConsoleCommand::Sql { query } => with_optional_word(LineBuilder::new("sql"), query.as_deref()),
-        ConsoleCommand::Learn { name } => with_optional_word(LineBuilder::new("learn"), name.as_deref()),
+        ConsoleCommand::Sql { query } => with_optional_arg(CommandLine::new("sql"), query.as_deref()),
+        ConsoleCommand::Learn { name } => with_optional_arg(CommandLine::new("learn"), name.as_deref()),
         ConsoleCommand::Copy { client, user } => {
-            let client = client.as_ref().and_then(ClientKind::to_possible_value);
-            with_optional_word(
-                with_optional_word(
-                    LineBuilder::new("copy"),
+            let client = client.as_ref().and_then(ClientLibrary::to_possible_value);
+            with_optional_arg(
+                with_optional_arg(
+                    CommandLine::new("copy"),
                     client.map(|client| client.get_name().to_owned()).as_deref(),
                 ),
                 user.as_deref(),
             )
         }
-        ConsoleCommand::Quit => LineBuilder::new("quit"),
+        ConsoleCommand::Quit => CommandLine::new("quit"),
     }
 }

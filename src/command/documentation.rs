@@ -10,7 +10,7 @@ pub struct CommandDoc {
     /// A few words: `stop a broker at once`.
     pub summary: String,
     /// The full text, plain, paragraphs apart by an empty line.
-    pub long: String,
+    pub description: String,
     /// A line that works: `kill leader of orders-0`.
     pub example: String,
     /// Names of commands to see as well.

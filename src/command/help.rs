@@ -584,7 +584,7 @@ const COMMAND_HELP: &[CommandHelp] = &[
     ),
 ];
 
-/// The texts, and those of the verbs about access, in the order of the manual.
+/// The help of all commands, including those for ACLs, users and quotas, in the order of the manual.
 fn help_entries() -> impl Iterator<Item = &'static CommandHelp> {
     let at = COMMAND_HELP.iter().position(|text| text.name == "quorum describe").unwrap_or(COMMAND_HELP.len());
     let (before, after) = COMMAND_HELP.split_at(at);
@@ -596,10 +596,10 @@ fn find_help(name: &str) -> Option<&'static CommandHelp> {
 }
 
 /// The grammar to look verbs and arguments up in. It is built once.
-pub(super) static COMMAND_TREE: LazyLock<clap::Command> = LazyLock::new(grammar);
+pub(super) static COMMAND_TREE: LazyLock<clap::Command> = LazyLock::new(build_grammar);
 
 /// The grammar as clap has it, texts included, without a binary's name.
-pub fn grammar() -> clap::Command {
+pub fn build_grammar() -> clap::Command {
     let command = clap::Command::new("kafkarium ctl")
         .no_binary_name(true)
         .subcommand_required(true)
@@ -608,8 +608,8 @@ pub fn grammar() -> clap::Command {
     add_help_texts(Command::augment_subcommands(command))
 }
 
-/// Adds consequence and examples to the help of every verb below `command`: for a tree that holds the language
-/// somewhere.
+/// Adds the effect and the examples to the help of every subcommand of a clap tree that contains the command
+/// language.
 pub fn add_help_texts(command: clap::Command) -> clap::Command {
     add_help_texts_below(command, "")
 }
@@ -632,9 +632,9 @@ fn add_help_texts_below(command: clap::Command, path: &str) -> clap::Command {
 }
 
 /// The names of all verbs, in the grammar's order: `kill`, `topic create`.
-pub(super) fn command_names(grammar: &clap::Command) -> Vec<String> {
+pub(super) fn command_names(tree: &clap::Command) -> Vec<String> {
     let mut names = Vec::new();
-    visit_commands(grammar, "", &mut |name, _| names.push(name.to_owned()));
+    visit_commands(tree, "", &mut |name, _| names.push(name.to_owned()));
     names
 }
 
@@ -657,13 +657,13 @@ pub fn command_docs() -> Vec<CommandDoc> {
 }
 
 fn build_command_docs() -> Vec<CommandDoc> {
-    let mut grammar = grammar();
+    let mut tree = build_grammar();
     let mut docs = Vec::new();
-    visit_commands(&grammar, "", &mut |name, verb| docs.push(command_doc(name, verb)));
+    visit_commands(&tree, "", &mut |name, verb| docs.push(command_doc(name, verb)));
     for doc in &mut docs {
         // One grammar for all of them: to build it costs more than to read a line.
         let words = shlex::split(&doc.example).unwrap_or_default();
-        let command = grammar.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
+        let command = tree.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
         doc.is_read_only = command.is_ok_and(|command| command.is_read_only());
     }
     docs.sort_by_key(|doc| help_entries().position(|text| text.name == doc.name));
@@ -674,16 +674,16 @@ fn command_doc(name: &str, verb: &clap::Command) -> CommandDoc {
     let text = find_help(name);
     let arguments = verb.get_arguments().filter(|argument| !argument.is_hide_set() && argument.get_id() != "help");
     let example = text.and_then(|text| text.examples.first()).copied().unwrap_or_default();
-    let mut long = text.map(|text| text.effect.to_owned()).unwrap_or_default();
+    let mut description = text.map(|text| text.effect.to_owned()).unwrap_or_default();
     for line in text.map_or(&[][..], |text| text.examples).iter().skip(1) {
-        long.push_str("\n\n");
-        long.push_str(line);
+        description.push_str("\n\n");
+        description.push_str(line);
     }
     CommandDoc {
         name: name.to_owned(),
         usage: usage(name, verb),
         summary: verb.get_about().map(ToString::to_string).unwrap_or_default(),
-        long,
+        description,
         example: example.to_owned(),
         see_also: text.map_or(&[][..], |text| text.see_also).iter().map(|name| (*name).to_owned()).collect(),
         arguments: arguments.map(argument_doc).collect(),
@@ -732,7 +732,7 @@ mod tests {
 
     #[test]
     fn every_verb_has_a_text_and_every_text_a_verb() {
-        let mut verbs = command_names(&grammar());
+        let mut verbs = command_names(&build_grammar());
         let mut with_help: Vec<String> = help_entries().map(|text| text.name.to_owned()).collect();
         verbs.sort_unstable();
         with_help.sort_unstable();
@@ -756,7 +756,7 @@ mod tests {
     #[test]
     fn docs_are_complete() {
         for doc in command_docs() {
-            assert!(!doc.summary.is_empty() && !doc.long.is_empty() && !doc.example.is_empty(), "{}", doc.name);
+            assert!(!doc.summary.is_empty() && !doc.description.is_empty() && !doc.example.is_empty(), "{}", doc.name);
             assert!(doc.usage.starts_with(&doc.name), "{}", doc.usage);
             for argument in &doc.arguments {
                 assert!(!argument.help.is_empty(), "{} {}", doc.name, argument.name);

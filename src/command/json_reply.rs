@@ -2,7 +2,7 @@
 //!
 //! Not here: the transport of lines and replies (`control_socket`, `http`).
 
-use super::{Command, ParseError, Reply, parse_line};
+use super::{Command, CommandParseError, Reply, parse_line};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 /// The reply to a command as other programs receive it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Answer)]
-pub struct JsonReply {
+pub struct CommandReplyJson {
     /// Whether it is done.
     pub ok: bool,
     /// For people: the output, or the reason it failed.
@@ -21,23 +21,23 @@ pub struct JsonReply {
     pub exit_code: u8,
 }
 
-impl From<Reply> for JsonReply {
-    fn from(reply: Reply) -> JsonReply {
+impl From<Reply> for CommandReplyJson {
+    fn from(reply: Reply) -> CommandReplyJson {
         match reply {
-            Reply::Done { text, data } => JsonReply { ok: true, text, data, exit_code: 0 },
+            Reply::Done { text, data } => CommandReplyJson { ok: true, text, data, exit_code: 0 },
             Reply::Failed { reason, exit_code, .. } => {
-                JsonReply { ok: false, text: reason, data: Value::Null, exit_code }
+                CommandReplyJson { ok: false, text: reason, data: Value::Null, exit_code }
             }
         }
     }
 }
 
 /// Parses and executes one line. Every interface of a cluster calls this.
-pub fn run_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply {
+pub fn execute_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply {
     match parse_line(line) {
         Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
         Ok(command) => execute(command),
-        Err(ParseError::Help(text)) => Reply::done(text),
+        Err(CommandParseError::Help(text)) => Reply::done(text),
         Err(error) => Reply::failed_with(Reply::USAGE, error.to_string()),
     }
 }

@@ -40,30 +40,30 @@ pub mod values;
 
 pub use access::{AclCommand, CredentialCommand, QuotaCommand};
 pub use broker_selector::{BrokerSelector, resolve_selector};
-pub use completion::{Completion, CompletionSource, CompletionValue, complete};
-pub use console::{ClientKind, ConsoleCommand, SortOrder};
-pub use consume::{Acknowledgement, BackgroundConsumer, ConsumeCommand};
+pub use completion::{CompletionCandidate, CompletionSource, LineCompletion, complete};
+pub use console::{ClientLibrary, ConsoleCommand, PartitionSortOrder};
+pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
 pub use documentation::{ArgumentDoc, CommandDoc};
-pub use help::{add_help_texts, command_docs, grammar};
-pub use json_reply::{JsonReply, run_line};
-pub use parser::{ParseError, parse_line, parse_words, redact_line, split_words};
+pub use help::{add_help_texts, build_grammar, command_docs};
+pub use json_reply::{CommandReplyJson, execute_line};
+pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::PipelineRecordsArgs;
-pub use predicate::Predicate;
-pub use records::{Acks, DisplayRecord, ProduceDraft};
+pub use predicate::ClusterPredicate;
+pub use records::{Acks, DisplayRecord, ProduceFormInput};
 pub use reply::{CommandOutcome, Reply};
 pub use security::{CertCommand, UserCommand};
 pub use subcommands::{
     AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, ConsumeOptions, DiskCommand,
-    DropCommand, ElectCommand, GroupCommand, GroupOptions, GroupProtocol, LinkCommand, LoadOptions, MessageCommand,
-    MessageDirection, MessageKind, OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand,
-    ReassignOptions, RunLimit, TopicCommand, TransactionCommand, parse_acks,
+    DropCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
+    MessageSelector, OnOff, ProduceCommand, ProduceLoadOptions, ProduceOptions, QuorumCommand, ReassignCommand,
+    ReassignOptions, RequestOrResponse, RunLimit, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
 
 use clap::Subcommand;
 use kafkarium_engine::controller::secrets;
 use std::time::Duration;
-use values::{Bug, MessageApi, Speed};
+use values::{MessageApiName, MutantArg, SpeedFactor};
 
 /// The topics of the demo workload, with their numbers of partitions.
 pub const DEMO_TOPICS: [(&str, i32); 3] = [("clicks", 4), ("orders", 6), ("payments", 4)];
@@ -163,7 +163,7 @@ pub enum Command {
     /// Change the speed of the cluster's clock
     Speed {
         /// 1 is real time, 0.1 ten times slower
-        speed: Speed,
+        speed: SpeedFactor,
     },
     /// Cut, delay, throttle and heal network links
     #[command(subcommand, visible_alias = "links")]
@@ -178,7 +178,7 @@ pub enum Command {
     Break {
         /// The API; without it, --off removes every breakpoint
         #[arg(value_name = "API", required_unless_present = "off")]
-        api: Option<MessageApi>,
+        api: Option<MessageApiName>,
         /// Remove the breakpoint
         #[arg(long)]
         off: bool,
@@ -199,7 +199,7 @@ pub enum Command {
     Plant {
         /// The bug, as `kafkarium sim --mutants` lists it; `none` removes it
         #[arg(value_name = "BUG")]
-        bug: Bug,
+        bug: MutantArg,
     },
     /// Inject random faults for a while, one at a time
     Chaos {
@@ -283,7 +283,7 @@ pub enum Command {
     Wait {
         /// What has to be true.
         #[command(flatten)]
-        predicate: Predicate,
+        predicate: ClusterPredicate,
         /// The timeout, in real time
         #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = values::parse_duration)]
         within: Duration,
@@ -292,15 +292,15 @@ pub enum Command {
     Expect {
         /// What has to be true.
         #[command(flatten)]
-        predicate: Predicate,
+        predicate: ClusterPredicate,
     },
     /// What is about the console itself.
     #[command(flatten)]
     Console(ConsoleCommand),
 }
 
-/// Whether a setting says how long records are kept, be it of a topic or of brokers.
-fn is_retention(key: &str) -> bool {
+/// Whether a configuration key sets the retention, of a topic or of brokers.
+fn is_retention_key(key: &str) -> bool {
     let key = key.strip_prefix("log.").unwrap_or(key);
     key.starts_with("retention.") || key == "cleanup.policy"
 }
@@ -319,14 +319,14 @@ impl Command {
         }
     }
 
-    /// Whether the command calls every move off.
+    /// Whether the command cancels every reassignment.
     pub fn cancels_all_moves(&self) -> bool {
         matches!(self, Command::Reassign(ReassignCommand::Cancel { partitions }) if partitions.is_empty())
     }
 
     /// Whether the command only shows what it would do.
     fn is_dry_run(&self) -> bool {
-        self.reassign_options().is_some_and(|moving| moving.plan)
+        self.reassign_options().is_some_and(|options| options.plan)
     }
 
     /// Whether the command has to wait for the cluster to do something, and so fails while time is paused.
@@ -403,11 +403,11 @@ impl Command {
     /// Whether the command changes a retention setting, so that records may be deleted. The console asks for
     /// confirmation on an attached cluster.
     pub fn may_expire_records(&self) -> bool {
-        let shortens = |setting: &values::Setting| is_retention(&setting.key) && setting.value.trim() != "-1";
+        let shortens = |setting: &values::KeyValueArg| is_retention_key(&setting.key) && setting.value.trim() != "-1";
         match self {
             Command::Topic(TopicCommand::Alter { config, .. }) => config.iter().any(shortens),
             Command::Config(ConfigCommand::Alter { set, delete, .. }) => {
-                set.iter().any(shortens) || delete.iter().any(|key| is_retention(key))
+                set.iter().any(shortens) || delete.iter().any(|key| is_retention_key(key))
             }
             _ => false,
         }
@@ -429,7 +429,7 @@ impl Command {
         }) = &mut self
         {
             for setting in set.iter_mut().filter(|setting| secrets::is_secret(&setting.key)) {
-                setting.value = secrets::HIDDEN.to_owned();
+                setting.value = secrets::HIDDEN_VALUE.to_owned();
             }
         }
         self
@@ -457,7 +457,7 @@ impl Command {
             Command::Stop { who: brokers } | Command::Kill { who: brokers } | Command::Powerloss { who: brokers } => {
                 match brokers {
                     BrokerSelector::Ids(_) => Some(Command::Start { who: brokers.clone() }),
-                    // Who led or controlled then no longer does: only the host knows whom to start.
+                    // The leader or controller has changed since: only the host knows which broker to start.
                     BrokerSelector::LeaderOf(_)
                     | BrokerSelector::Controller
                     | BrokerSelector::CoordinatorOf(_)
@@ -483,7 +483,7 @@ impl Command {
                 | DiskCommand::Fail { who: brokers },
             ) => Some(Command::Disk(DiskCommand::Heal { who: brokers.clone() })),
             Command::Clock(ClockCommand::Skew(ClockSkew { brokers, .. })) => {
-                let skew = values::Skew { millis: 0 };
+                let skew = values::SkewMillis { millis: 0 };
                 Some(Command::Clock(ClockCommand::Skew(ClockSkew { brokers: brokers.clone(), skew })))
             }
             Command::Produce(ProduceCommand::Records(ProduceOptions { topic, load, .. })) if load.rate.is_some() => {
@@ -494,7 +494,7 @@ impl Command {
             Command::Demo => Some(Command::Produce(ProduceCommand::Stop { name: Some("demo".to_owned()) })),
             Command::Cert(cert) => cert.undo().map(Command::Cert),
             Command::User(user) => user.undo().map(Command::User),
-            Command::Plant { bug: Bug(Some(_)) } => Some(Command::Plant { bug: Bug(None) }),
+            Command::Plant { bug: MutantArg(Some(_)) } => Some(Command::Plant { bug: MutantArg(None) }),
             Command::Break { api: Some(api), off } => Some(Command::Break { api: Some(*api), off: !off }),
             _ => None,
         }

@@ -12,7 +12,7 @@
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub const CLIENTS: BrokerId = BrokerId(-1);
 
 /// A packet lost on a client's connection is sent again after this time, then after twice that, and so on: the
 /// connection is TCP (the least that Linux waits, `TCP_RTO_MIN`).
-const RETRANSMIT: Duration = Duration::from_millis(200);
+const RETRANSMIT_TIMEOUT: Duration = Duration::from_millis(200);
 /// The most consecutive losses: after 25 seconds every packet arrives.
 const MAX_LOSSES: u32 = 7;
 /// The longest delay of a message on a throttled link: a connection's buffers hold no more, and the sender of further messages waits
@@ -58,9 +58,9 @@ pub struct LinkFaults {
     pub bytes_per_s: Option<u64>,
 }
 
-/// What happens to a message.
+/// What a link with faults does with a message: deliver it now or later, hold it, or lose it.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Delivery {
+pub enum LinkDelivery {
     /// It arrives now.
     Now(PeerMessage),
     /// It arrives at this moment.
@@ -81,16 +81,16 @@ impl LinkFaults {
     /// The extra delay of the next message if later ones overtake it.
     fn reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
         let share = u64::from(self.reordered_per_million);
-        let is_one = share > 0 && rng.below(1_000_000) < share;
+        let is_one = share > 0 && rng.next_below(1_000_000) < share;
         is_one.then(|| Duration::from_millis(rng.range(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
     }
 }
 
 /// A number of messages to lose.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DropRule {
+pub struct MessageDropRule {
     /// Responses or requests.
-    pub of_responses: bool,
+    pub drops_responses: bool,
     /// The API's name (`Fetch`).
     pub api: String,
     /// Only messages from this broker.
@@ -99,8 +99,9 @@ pub struct DropRule {
     pub remaining: u32,
 }
 
+/// The faults of one link, the messages that it holds, and the earliest arrival of the next one.
 #[derive(Debug, Clone, Default)]
-struct LinkState {
+struct LinkQueue {
     faults: LinkFaults,
     held: VecDeque<PeerMessage>,
     /// No message arrives before this moment, so that the order is kept.
@@ -111,17 +112,17 @@ struct LinkState {
     lost: u64,
 }
 
-/// All links of a cluster.
+/// The faults of all links of a cluster. It decides when each message arrives.
 #[derive(Debug, Clone, Default)]
-pub struct Links {
-    states: BTreeMap<Link, LinkState>,
-    drops: Vec<DropRule>,
+pub struct LinkFaultTable {
+    states: BTreeMap<Link, LinkQueue>,
+    drop_rules: Vec<MessageDropRule>,
 }
 
-impl Links {
+impl LinkFaultTable {
     /// Whether every message is delivered at once: then the host need not call this module.
     pub fn are_healthy(&self, now: Instant) -> bool {
-        self.drops.is_empty()
+        self.drop_rules.is_empty()
             && self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
     }
 
@@ -130,7 +131,7 @@ impl Links {
     }
 
     /// Every link with a fault.
-    pub fn faulty(&self) -> impl Iterator<Item = (Link, LinkFaults)> {
+    pub fn faulty_links(&self) -> impl Iterator<Item = (Link, LinkFaults)> {
         let faulty = self.states.iter().filter(|(_, state)| state.faults != LinkFaults::default());
         faulty.map(|(link, state)| (*link, state.faults))
     }
@@ -157,41 +158,43 @@ impl Links {
     }
 
     /// Loses the next messages of a kind.
-    pub fn drop_next(&mut self, drops: DropRule) {
-        self.drops.push(drops);
+    pub fn drop_next(&mut self, drops: MessageDropRule) {
+        self.drop_rules.push(drops);
     }
 
     /// The messages that are still to be lost.
-    pub fn drops(&self) -> &[DropRule] {
-        &self.drops
+    pub fn drop_rules(&self) -> &[MessageDropRule] {
+        &self.drop_rules
     }
 
-    /// Ends the losses of [`Links::drop_next`].
+    /// Ends the losses of [`LinkFaultTable::drop_next`].
     pub fn clear_drops(&mut self) {
-        self.drops.clear();
+        self.drop_rules.clear();
     }
 
-    /// Whether this message is to be lost; if so, counts it. `by` is the sender.
-    pub fn consume_drop(&mut self, by: BrokerId, is_response: bool, api: &str) -> bool {
-        let fits = |drops: &DropRule| {
-            drops.of_responses == is_response && drops.api == api && drops.sender.is_none_or(|broker| broker == by)
+    /// Whether this message is to be lost; if so, counts it. `sender` is the sender.
+    pub fn consume_drop(&mut self, sender: BrokerId, is_response: bool, api: &str) -> bool {
+        let matches = |drops: &MessageDropRule| {
+            drops.drops_responses == is_response
+                && drops.api == api
+                && drops.sender.is_none_or(|broker| broker == sender)
         };
-        let Some(at) = self.drops.iter().position(fits) else { return false };
-        self.drops[at].remaining -= 1;
-        if self.drops[at].remaining == 0 {
-            self.drops.remove(at);
+        let Some(at) = self.drop_rules.iter().position(matches) else { return false };
+        self.drop_rules[at].remaining -= 1;
+        if self.drop_rules[at].remaining == 0 {
+            self.drop_rules.remove(at);
         }
         true
     }
 
     /// Later messages on a link arrive after this moment: behind a message that the host delayed.
-    pub fn queue_behind(&mut self, link: Link, at: Instant) {
+    pub fn delay_later_messages(&mut self, link: Link, at: Instant) {
         let state = self.states.entry(link).or_default();
         state.not_before = state.not_before.max(at);
     }
 
     /// Resets a broker's connections: messages in transit are lost.
-    pub fn reset(&mut self, broker: BrokerId) {
+    pub fn reset_broker(&mut self, broker: BrokerId) {
         for ((from, to), state) in &mut self.states {
             if *from == broker || *to == broker {
                 state.held.clear();
@@ -200,32 +203,32 @@ impl Links {
         }
     }
 
-    /// Decides the fate of a message.
-    pub fn send(&mut self, link: Link, message: PeerMessage, now: Instant, rng: &mut Prng) -> Delivery {
+    /// Decides whether and when a message arrives.
+    pub fn decide_delivery(&mut self, link: Link, message: PeerMessage, now: Instant, rng: &mut Prng) -> LinkDelivery {
         let (is_response, api) = match &message.body {
-            PeerBody::Request(request) => (false, request.api_name()),
-            PeerBody::Response(response) => (true, response.api_name()),
+            PeerMessageBody::Request(request) => (false, request.api_name()),
+            PeerMessageBody::Response(response) => (true, response.api_name()),
         };
         if self.consume_drop(link.0, is_response, api) {
-            return Delivery::Lost;
+            return LinkDelivery::Lost;
         }
-        let Some(state) = self.states.get_mut(&link) else { return Delivery::Now(message) };
+        let Some(state) = self.states.get_mut(&link) else { return LinkDelivery::Now(message) };
         let faults = state.faults;
-        let is_lost = faults.loss_per_million > 0 && rng.below(1_000_000) < u64::from(faults.loss_per_million);
+        let is_lost = faults.loss_per_million > 0 && rng.next_below(1_000_000) < u64::from(faults.loss_per_million);
         if faults.is_cut || is_lost {
             state.lost += 1;
-            return Delivery::Lost;
+            return LinkDelivery::Lost;
         }
         if faults.is_held {
             state.held.push_back(message);
-            return Delivery::Held;
+            return LinkDelivery::Held;
         }
         if let Some(late) = faults.reorder_delay(rng) {
-            return Delivery::Overtaken(now + late, message);
+            return LinkDelivery::Overtaken(now + late, message);
         }
         let at = state.arrival_time(estimated_size(&message), now, rng).max(state.not_before);
         state.not_before = at;
-        if at <= now { Delivery::Now(message) } else { Delivery::At(at, message) }
+        if at <= now { LinkDelivery::Now(message) } else { LinkDelivery::At(at, message) }
     }
 
     /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
@@ -235,17 +238,17 @@ impl Links {
         let mut at = state.arrival_time(bytes, now, rng);
         let share = u64::from(state.faults.loss_per_million);
         for losses in 0..MAX_LOSSES {
-            if share == 0 || rng.below(1_000_000) >= share {
+            if share == 0 || rng.next_below(1_000_000) >= share {
                 break;
             }
-            at = at + RETRANSMIT * (1 << losses);
+            at = at + RETRANSMIT_TIMEOUT * (1 << losses);
         }
         // The connection keeps its order. Its client closes it, and the next one is faster.
         at + state.faults.reorder_delay(rng).unwrap_or_default()
     }
 }
 
-impl LinkState {
+impl LinkQueue {
     /// When a message arrives that is not lost, without regard to the order.
     fn arrival_time(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let mut at = now + self.faults.delay;
@@ -266,17 +269,17 @@ impl LinkState {
 /// The approximate size of a message on the network, in bytes.
 pub fn estimated_size(message: &PeerMessage) -> u64 {
     let bytes: usize = match &message.body {
-        PeerBody::Response(PeerResponse::ReplicaFetch(response)) => response
+        PeerMessageBody::Response(PeerResponse::ReplicaFetch(response)) => response
             .partitions
             .iter()
             .flat_map(|partition| &partition.batches)
             .map(kafkarium_protocol::batch::Batch::size)
             .sum(),
-        PeerBody::Response(PeerResponse::QuorumFetch(response)) => {
+        PeerMessageBody::Response(PeerResponse::QuorumFetch(response)) => {
             response.batches.iter().map(kafkarium_protocol::batch::Batch::size).sum()
         }
-        PeerBody::Response(PeerResponse::FetchSnapshot(response)) => response.bytes.len(),
-        PeerBody::Request(PeerRequest::ReplicaFetch(request)) => request.partitions.len() * 40,
+        PeerMessageBody::Response(PeerResponse::FetchSnapshot(response)) => response.bytes.len(),
+        PeerMessageBody::Request(PeerRequest::ReplicaFetch(request)) => request.partitions.len() * 40,
         _ => 0,
     };
     MESSAGE_OVERHEAD_BYTES + u64::try_from(bytes).unwrap_or(u64::MAX / 2)
@@ -291,7 +294,11 @@ mod tests {
 
     fn message(n: u64) -> PeerMessage {
         let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
-        PeerMessage { correlation_id: n, cause: None, body: PeerBody::Request(PeerRequest::BeginQuorumEpoch(body)) }
+        PeerMessage {
+            correlation_id: n,
+            cause: None,
+            body: PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body)),
+        }
     }
 
     fn at(ms: u64) -> Instant {
@@ -300,35 +307,35 @@ mod tests {
 
     #[test]
     fn order_is_kept_when_a_delay_ends() {
-        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         assert!(links.are_healthy(at(0)));
         links.update_faults(LINK, |faults| faults.delay = Duration::from_millis(50));
-        assert_eq!(links.send(LINK, message(1), at(0), &mut rng), Delivery::At(at(50), message(1)));
+        assert_eq!(links.decide_delivery(LINK, message(1), at(0), &mut rng), LinkDelivery::At(at(50), message(1)));
         links.update_faults(LINK, |faults| *faults = LinkFaults::default());
         assert!(!links.are_healthy(at(10)));
-        assert_eq!(links.send(LINK, message(2), at(10), &mut rng), Delivery::At(at(50), message(2)));
-        assert_eq!(links.send(LINK, message(3), at(60), &mut rng), Delivery::Now(message(3)));
+        assert_eq!(links.decide_delivery(LINK, message(2), at(10), &mut rng), LinkDelivery::At(at(50), message(2)));
+        assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDelivery::Now(message(3)));
         assert!(links.are_healthy(at(60)));
     }
 
     #[test]
     fn what_is_held_comes_out_in_order_and_a_cut_loses_it() {
-        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.is_held = true);
         for n in 0..2 {
-            assert_eq!(links.send(LINK, message(n), at(0), &mut rng), Delivery::Held);
+            assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDelivery::Held);
         }
         assert_eq!(links.held_count(LINK), 2);
         assert_eq!(links.update_faults(LINK, |faults| faults.is_held = false), [message(0), message(1)]);
         links.update_faults(LINK, |faults| faults.is_cut = true);
-        assert_eq!(links.send(LINK, message(3), at(0), &mut rng), Delivery::Lost);
+        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
         assert_eq!((links.lost_count(LINK), links.lost_count((LINK.1, LINK.0))), (1, 0));
-        assert_eq!(links.send((LINK.1, LINK.0), message(4), at(0), &mut rng), Delivery::Now(message(4)));
+        assert_eq!(links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng), LinkDelivery::Now(message(4)));
     }
 
     #[test]
     fn clients_frames_come_late_and_none_is_lost() {
-        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         let link = (CLIENTS, BrokerId(1));
         assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5));
         links.update_faults(link, |faults| faults.loss_per_million = 1_000_000);
@@ -336,20 +343,20 @@ mod tests {
         assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
         links.update_faults(link, |faults| *faults = LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
         assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(505));
-        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(1_005), "behind what is under way");
+        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(1_005), "behind the messages in flight");
     }
 
     #[test]
-    fn what_is_overtaken_holds_nothing_up() {
-        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+    fn a_reordered_message_delays_no_other() {
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.reordered_per_million = 1_000_000);
-        let Delivery::Overtaken(late, first) = links.send(LINK, message(1), at(0), &mut rng) else {
+        let LinkDelivery::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng) else {
             panic!("in order")
         };
         assert!((at(OVERTAKEN_MS_MIN)..=at(OVERTAKEN_MS_MAX)).contains(&late));
         assert_eq!(first, message(1));
         links.update_faults(LINK, |faults| *faults = LinkFaults::default());
-        assert_eq!(links.send(LINK, message(2), at(1), &mut rng), Delivery::Now(message(2)));
+        assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDelivery::Now(message(2)));
         let link = (CLIENTS, BrokerId(1));
         links.update_faults(link, |faults| faults.reordered_per_million = 1_000_000);
         assert!(links.arrival_time(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
@@ -357,14 +364,14 @@ mod tests {
 
     #[test]
     fn a_throttle_spaces_messages_and_drops_are_counted() {
-        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.bytes_per_s = Some(1_000));
-        assert_eq!(links.send(LINK, message(1), at(0), &mut rng), Delivery::At(at(100), message(1)));
-        assert_eq!(links.send(LINK, message(2), at(0), &mut rng), Delivery::At(at(200), message(2)));
+        assert_eq!(links.decide_delivery(LINK, message(1), at(0), &mut rng), LinkDelivery::At(at(100), message(1)));
+        assert_eq!(links.decide_delivery(LINK, message(2), at(0), &mut rng), LinkDelivery::At(at(200), message(2)));
         let api = "BeginQuorumEpoch".to_owned();
-        links.drop_next(DropRule { of_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
+        links.drop_next(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
         assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
-        assert_eq!(links.send(LINK, message(3), at(0), &mut rng), Delivery::Lost);
-        assert!(links.drops().is_empty());
+        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
+        assert!(links.drop_rules().is_empty());
     }
 }

@@ -100,8 +100,8 @@ pub(super) fn conditions_help() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::predicate::{Predicate, SUBJECTS};
-    use crate::{Command, grammar};
+    use crate::predicate::{ClusterPredicate, SUBJECTS};
+    use crate::{Command, build_grammar};
 
     #[test]
     fn each_command_is_in_one_group() {
@@ -112,7 +112,7 @@ mod tests {
                 .filter(|name| name != "help")
                 .collect()
         };
-        let mut commands: Vec<String> = of(&grammar());
+        let mut commands: Vec<String> = of(&build_grammar());
         let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
         commands.sort_unstable();
         grouped.sort_unstable();
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn each_condition_parses_and_each_subject_has_one() {
         for (example, _) in CONDITIONS {
-            assert_eq!(example.parse::<Predicate>().map(|parsed| parsed.to_string()).as_deref(), Ok(*example));
+            assert_eq!(example.parse::<ClusterPredicate>().map(|parsed| parsed.to_string()).as_deref(), Ok(*example));
         }
         for subject in SUBJECTS {
             assert!(CONDITIONS.iter().any(|(example, _)| example.split(' ').next() == Some(subject)), "{subject}");

@@ -7,11 +7,11 @@
 
 use super::access::{AclFilter, AclResource};
 use super::broker_selector::BrokerSelector;
-use super::predicate::Predicate;
+use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ClockSkew, ConfigEntity, MessageDirection, MessageKind, ProduceCommand, ProduceOptions, RunLimit,
+    ClockSkew, ConfigEntity, MessageSelector, ProduceCommand, ProduceOptions, RequestOrResponse, RunLimit,
 };
-use super::values::{ApiName, LinkSpec, Skew, duration_argument, parse_broker_id, parse_duration};
+use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_broker_id, parse_duration};
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, Subcommand};
 use std::fmt;
@@ -51,14 +51,14 @@ impl_multiword_arg!(
     "BROKER",
     "2, 1 3, leader of orders-0, controller, coordinator of GROUP or killed"
 );
-impl_multiword_arg!(LinkSpec, "link", "LINK", "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients");
+impl_multiword_arg!(LinkSelector, "link", "LINK", "1 2 (both ways), 1 to 2 (one way), 1 2,3 (several), 1 clients");
 impl_multiword_arg!(
-    Predicate,
+    ClusterPredicate,
     "predicate",
     "CONDITION",
     "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with quotes: 'lag billing < 10'"
 );
-impl_multiword_arg!(MessageKind, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
+impl_multiword_arg!(MessageSelector, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
 impl_multiword_arg!(
     ConfigEntity,
     "entity",
@@ -96,33 +96,33 @@ impl fmt::Display for RunLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RunLimit::Unlimited => Ok(()),
-            RunLimit::For(time) => f.write_str(&duration_argument(*time)),
+            RunLimit::For(time) => f.write_str(&format_duration_arg(*time)),
             RunLimit::Until(predicate) => write!(f, "until {predicate}"),
         }
     }
 }
 
-impl FromStr for MessageKind {
+impl FromStr for MessageSelector {
     type Err = String;
-    fn from_str(text: &str) -> Result<MessageKind, String> {
+    fn from_str(text: &str) -> Result<MessageSelector, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
         let [direction, "of", api] = words.as_slice() else {
             return Err(format!("`{text}` is not a message: write response of Produce"));
         };
         let direction = match *direction {
-            "request" => MessageDirection::Request,
-            "response" => MessageDirection::Response,
+            "request" => RequestOrResponse::Request,
+            "response" => RequestOrResponse::Response,
             other => return Err(format!("`{other}` of {api}: write request or response")),
         };
-        Ok(MessageKind { direction, api: api.parse::<ApiName>()? })
+        Ok(MessageSelector { direction, api: api.parse::<ApiKeyArg>()? })
     }
 }
 
-impl fmt::Display for MessageKind {
+impl fmt::Display for MessageSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let direction = match self.direction {
-            MessageDirection::Request => "request",
-            MessageDirection::Response => "response",
+            RequestOrResponse::Request => "request",
+            RequestOrResponse::Response => "response",
         };
         write!(f, "{direction} of {}", self.api)
     }
@@ -165,7 +165,7 @@ impl Args for ClockSkew {
                 .help("By how much: +5s, -500ms")
                 .required(true)
                 .allow_hyphen_values(true)
-                .value_parser(Skew::from_str),
+                .value_parser(SkewMillis::from_str),
         )
     }
     fn augment_args_for_update(command: Command) -> Command {
@@ -175,7 +175,7 @@ impl Args for ClockSkew {
 
 impl FromArgMatches for ClockSkew {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkew, Error> {
-        let skew = matches.get_one::<Skew>("skew").copied();
+        let skew = matches.get_one::<SkewMillis>("skew").copied();
         let skew = skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
         Ok(ClockSkew { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
     }

@@ -6,7 +6,7 @@
 //! Not here: the commands.
 
 use super::Command;
-use super::help::{COMMAND_TREE, command_names, grammar};
+use super::help::{COMMAND_TREE, build_grammar, command_names};
 use clap::FromArgMatches;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use kafkarium_engine::controller::secrets;
@@ -15,22 +15,22 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// Why a line is no command.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ParseError {
-    /// Nothing was said.
+pub enum CommandParseError {
+    /// The line is empty.
     #[error("no command")]
     Empty,
     /// A quote is not closed.
     #[error("a quote is not closed")]
     UnclosedQuote,
-    /// Help was asked for: this is it.
+    /// The requested help text.
     #[error("{0}")]
     Help(String),
     /// No such verb.
     #[error("no such command `{verb}`: {}", unknown_command_hint(verb, nearest))]
     UnknownCommand {
-        /// What was said.
+        /// The typed command.
         verb: String,
-        /// The one that may be meant; empty if none is near.
+        /// The most similar command; empty if there is none.
         nearest: String,
     },
     /// The verb is known, its arguments are wrong.
@@ -38,58 +38,60 @@ pub enum ParseError {
     Usage {
         /// What is wrong, in a sentence.
         reason: String,
-        /// How it is meant: `kill <BROKER>...`. Empty where that says nothing.
+        /// The usage: `kill <BROKER>...`. Empty if it does not help.
         usage: String,
     },
 }
 
 /// Splits a line into words.
-pub fn split_words(line: &str) -> Result<Vec<String>, ParseError> {
-    shlex::split(line).ok_or(ParseError::UnclosedQuote)
+pub fn split_words(line: &str) -> Result<Vec<String>, CommandParseError> {
+    shlex::split(line).ok_or(CommandParseError::UnclosedQuote)
 }
 
 /// Parses one line.
-pub fn parse_line(line: &str) -> Result<Command, ParseError> {
+pub fn parse_line(line: &str) -> Result<Command, CommandParseError> {
     parse_words(&split_words(line)?)
 }
 
 /// Parses the words of one command.
-pub fn parse_words(words: &[String]) -> Result<Command, ParseError> {
+pub fn parse_words(words: &[String]) -> Result<Command, CommandParseError> {
     if words.is_empty() {
-        return Err(ParseError::Empty);
+        return Err(CommandParseError::Empty);
     }
     // Built once: that takes a hundred times as long as to parse a line.
-    static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(grammar()));
+    static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(build_grammar()));
     let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
     let matches = grammar.try_get_matches_from_mut(words).map_err(|error| from_clap_error(error, words, grammar))?;
     Command::from_arg_matches(&matches).map_err(|error| from_clap_error(error.format(grammar), words, grammar))
 }
 
-/// A line as it may be kept and shown, in a history, a recording or a saved demo: without a broker's secrets.
+/// A line as it may be kept and shown, in a history, a recording or a saved lesson: without a broker's secrets.
 pub fn redact_line(line: &str) -> String {
     let Ok(command) = parse_line(line) else {
-        // Whoever has mistyped the verb has typed the password all the same.
+        // A line with a mistyped command may still contain a password.
         let secret = ["password=", "jaas.config=", "keystore.key=", "secret="]
             .iter()
             .filter_map(|name| line.find(name).map(|at| at + name.len()));
-        return secret.min().map_or_else(|| line.to_owned(), |end| format!("{}{}", &line[..end], secrets::HIDDEN));
+        return secret
+            .min()
+            .map_or_else(|| line.to_owned(), |end| format!("{}{}", &line[..end], secrets::HIDDEN_VALUE));
     };
     let hidden = command.clone().redacted();
     if hidden == command { line.to_owned() } else { hidden.to_string() }
 }
 
 impl FromStr for Command {
-    type Err = ParseError;
-    fn from_str(line: &str) -> Result<Command, ParseError> {
+    type Err = CommandParseError;
+    fn from_str(line: &str) -> Result<Command, CommandParseError> {
         parse_line(line)
     }
 }
 
 /// Turns clap's error into ours.
-fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command) -> ParseError {
+fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command) -> CommandParseError {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            ParseError::Help(error.render().to_string().trim_end().to_owned())
+            CommandParseError::Help(error.render().to_string().trim_end().to_owned())
         }
         ErrorKind::InvalidSubcommand => {
             let typed = match error.get(ContextKind::InvalidSubcommand) {
@@ -99,19 +101,19 @@ fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command
             let noun: Vec<&str> = words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
             let verb = noun.iter().copied().chain([typed.as_str()]).collect::<Vec<_>>().join(" ");
             let next = words.get(noun.len() + 1).map(String::as_str);
-            ParseError::UnknownCommand { nearest: nearest_command(&verb, next, grammar), verb }
+            CommandParseError::UnknownCommand { nearest: nearest_command(&verb, next, grammar), verb }
         }
         _ => {
             let text = error.render().to_string();
             let reason = text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");
             let usage = text.lines().find_map(|line| line.trim().strip_prefix("Usage: ")).unwrap_or_default();
-            ParseError::Usage { reason: one_line(reason), usage: usage.trim().to_owned() }
+            CommandParseError::Usage { reason: join_lines(reason), usage: usage.trim().to_owned() }
         }
     }
 }
 
 /// A reason of several lines in one.
-fn one_line(text: &str) -> String {
+fn join_lines(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

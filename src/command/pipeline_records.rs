@@ -1,9 +1,9 @@
 //! The arguments of `pipelines APPLICATION --records`.
 
-use super::display::LineBuilder;
+use super::display::CommandLine;
 use clap::Args;
 
-/// So many are shown unless another number is asked for.
+/// The default number of records to show.
 const DEFAULT_MAX: usize = 20;
 
 /// The arguments of `pipelines APPLICATION --records`.
@@ -30,12 +30,12 @@ impl Default for PipelineRecordsArgs {
 }
 
 impl PipelineRecordsArgs {
-    pub(super) fn append_args(&self, line: LineBuilder) -> LineBuilder {
+    pub(super) fn append_args(&self, line: CommandLine) -> CommandLine {
         if !self.records {
             return line;
         }
         let line = self.reads.iter().fold(line.switch("--records", true), |line, topic| line.flag("--reads", topic));
         let line = self.writes.iter().fold(line, |line, topic| line.flag("--writes", topic));
-        line.optional("--max", Some(self.max).filter(|max| *max != DEFAULT_MAX))
+        line.optional_flag("--max", Some(self.max).filter(|max| *max != DEFAULT_MAX))
     }
 }

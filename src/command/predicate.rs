@@ -1,6 +1,6 @@
 //! CONDITION, for `wait` and `expect`.
 //!
-//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`Predicate::check`]) of a few
+//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::check`]) of a few
 //! values ([`ClusterQuery`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
@@ -12,7 +12,7 @@ use std::str::FromStr;
 
 /// How two numbers are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Comparison {
+pub enum ComparisonOp {
     /// `=`
     Equal,
     /// `!=`
@@ -27,39 +27,39 @@ pub enum Comparison {
     AtLeast,
 }
 
-impl Comparison {
+impl ComparisonOp {
     /// From the longest sign to the shortest, so that `<=` is not read as `<`.
-    const SIGNS: [(&'static str, Comparison); 7] = [
-        ("!=", Comparison::NotEqual),
-        ("<=", Comparison::AtMost),
-        (">=", Comparison::AtLeast),
-        ("==", Comparison::Equal),
-        ("=", Comparison::Equal),
-        ("<", Comparison::Less),
-        (">", Comparison::Greater),
+    const SIGNS: [(&'static str, ComparisonOp); 7] = [
+        ("!=", ComparisonOp::NotEqual),
+        ("<=", ComparisonOp::AtMost),
+        (">=", ComparisonOp::AtLeast),
+        ("==", ComparisonOp::Equal),
+        ("=", ComparisonOp::Equal),
+        ("<", ComparisonOp::Less),
+        (">", ComparisonOp::Greater),
     ];
 
     fn holds<T: PartialOrd>(self, left: &T, right: &T) -> bool {
         match self {
-            Comparison::Equal => left == right,
-            Comparison::NotEqual => left != right,
-            Comparison::Less => left < right,
-            Comparison::AtMost => left <= right,
-            Comparison::Greater => left > right,
-            Comparison::AtLeast => left >= right,
+            ComparisonOp::Equal => left == right,
+            ComparisonOp::NotEqual => left != right,
+            ComparisonOp::Less => left < right,
+            ComparisonOp::AtMost => left <= right,
+            ComparisonOp::Greater => left > right,
+            ComparisonOp::AtLeast => left >= right,
         }
     }
 }
 
-impl fmt::Display for Comparison {
+impl fmt::Display for ComparisonOp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Comparison::Equal => "=",
-            Comparison::NotEqual => "!=",
-            Comparison::Less => "<",
-            Comparison::AtMost => "<=",
-            Comparison::Greater => ">",
-            Comparison::AtLeast => ">=",
+            ComparisonOp::Equal => "=",
+            ComparisonOp::NotEqual => "!=",
+            ComparisonOp::Less => "<",
+            ComparisonOp::AtMost => "<=",
+            ComparisonOp::Greater => ">",
+            ComparisonOp::AtLeast => ">=",
         })
     }
 }
@@ -106,7 +106,7 @@ impl ClusterMetric {
 
     /// Its word in the language.
     pub fn name(self) -> &'static str {
-        ClusterMetric::NAMES.iter().find(|(_, count)| *count == self).expect("every count has a word").0
+        ClusterMetric::NAMES.iter().find(|(_, count)| *count == self).expect("every metric has a name").0
     }
 }
 
@@ -132,7 +132,7 @@ impl PartitionMetric {
     ];
 
     fn name(self) -> &'static str {
-        PartitionMetric::NAMES.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
+        PartitionMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 }
 
@@ -167,10 +167,10 @@ impl GroupMetric {
     ];
 
     fn name(self) -> &'static str {
-        GroupMetric::NAMES.iter().find(|(_, measure)| *measure == self).expect("every measure has a word").0
+        GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 
-    fn value_in(self, source: &GroupStats) -> Option<i64> {
+    fn value_in(self, source: &GroupMetrics) -> Option<i64> {
         match self {
             GroupMetric::Lag => source.lag,
             GroupMetric::Members => i64::try_from(source.members).ok(),
@@ -186,11 +186,11 @@ impl GroupMetric {
 /// What a consumer group does, in a word: `state orders-app = stable`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupPhase {
-    /// Nobody is in it.
+    /// It has no members.
     Empty,
-    /// Its members are agreeing on who reads what.
+    /// Its partitions are being assigned.
     Rebalancing,
-    /// Everybody reads.
+    /// Every member has its assignment.
     Stable,
 }
 
@@ -199,13 +199,13 @@ impl GroupPhase {
         [("empty", GroupPhase::Empty), ("rebalancing", GroupPhase::Rebalancing), ("stable", GroupPhase::Stable)];
 
     fn name(self) -> &'static str {
-        GroupPhase::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a word").0
+        GroupPhase::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a name").0
     }
 }
 
 /// The state, members, lag and committed offsets of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupStats {
+pub struct GroupMetrics {
     pub phase: GroupPhase,
     pub members: usize,
     /// Its generation or epoch; `None` if the cluster does not report it.
@@ -214,21 +214,21 @@ pub struct GroupStats {
     pub lag: Option<i64>,
     pub committed: Vec<(PartitionArg, i64)>,
     /// How many records are in which state, if it is a share group.
-    pub share_stats: Option<ShareGroupStats>,
+    pub share_stats: Option<ShareRecordCounts>,
 }
 
-impl GroupStats {
-    /// The same of a share group: its lag is what nobody has acknowledged yet.
+impl GroupMetrics {
+    /// The same of a share group: its lag is the number of unacknowledged records.
     #[must_use]
-    pub fn with_share_stats(self, share_stats: Option<ShareGroupStats>) -> GroupStats {
+    pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupMetrics {
         let lag = share_stats.map(|share_stats| share_stats.available + share_stats.acquired).or(self.lag);
-        GroupStats { lag, share_stats, ..self }
+        GroupMetrics { lag, share_stats, ..self }
     }
 }
 
 /// How many records of a share group are in which state, over all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ShareGroupStats {
+pub struct ShareRecordCounts {
     /// They can be delivered.
     pub available: i64,
     /// Members have them.
@@ -241,7 +241,7 @@ pub struct ShareGroupStats {
 
 /// A list of brokers of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ReplicaList {
+pub enum ReplicaListKind {
     /// `isr orders-0`: the in-sync replicas. Compared as a set.
     Isr,
     /// `replicas orders-0`: the assigned replicas, the preferred leader first. Compared in order.
@@ -250,24 +250,25 @@ pub enum ReplicaList {
 
 /// What applications do with a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopicAccess {
+pub enum TopicAccessKind {
     /// `reads orders = billing,audit`.
     Read,
     /// `writes orders = shop`.
     Write,
 }
 
-impl TopicAccess {
-    const NAMES: [(&'static str, TopicAccess); 2] = [("reads", TopicAccess::Read), ("writes", TopicAccess::Write)];
+impl TopicAccessKind {
+    const NAMES: [(&'static str, TopicAccessKind); 2] =
+        [("reads", TopicAccessKind::Read), ("writes", TopicAccessKind::Write)];
 
     fn name(self) -> &'static str {
-        TopicAccess::NAMES.iter().find(|(_, access)| *access == self).expect("each has a word").0
+        TopicAccessKind::NAMES.iter().find(|(_, access)| *access == self).expect("each has a name").0
     }
 }
 
 /// A statement about the cluster that holds or does not.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Predicate {
+pub enum ClusterPredicate {
     /// `leader orders-0 = 2`, `leader orders-0 != none`.
     Leader {
         partition: PartitionArg,
@@ -284,8 +285,8 @@ pub enum Predicate {
         broker: Option<BrokerId>,
     },
     /// `isr orders-0 = 1,2`, `replicas orders-0 = 3,1,2`.
-    Members {
-        list: ReplicaList,
+    ReplicaList {
+        list: ReplicaListKind,
         partition: PartitionArg,
         /// `!=` instead of `=`.
         negated: bool,
@@ -293,16 +294,16 @@ pub enum Predicate {
         brokers: Vec<BrokerId>,
     },
     /// `epoch orders-0 > 3`, `log-end orders-0 on 2 = 12`.
-    Measure {
-        measure: PartitionMetric,
+    PartitionMetric {
+        metric: PartitionMetric,
         partition: PartitionArg,
         /// As which broker's replica has it; the leader's if none is named.
         on: Option<BrokerId>,
-        comparison: Comparison,
+        comparison: ComparisonOp,
         value: i64,
     },
     /// `lag orders-app < 10`, `members orders-app = 2`.
-    Group { measure: GroupMetric, group: String, comparison: Comparison, value: i64 },
+    GroupMetric { metric: GroupMetric, group: String, comparison: ComparisonOp, value: i64 },
     /// `state orders-app = stable`.
     GroupState {
         group: String,
@@ -311,10 +312,10 @@ pub enum Predicate {
         phase: GroupPhase,
     },
     /// `committed orders-app orders-0 >= 5`: the next offset that the group reads after a restart.
-    Committed { group: String, partition: PartitionArg, comparison: Comparison, value: i64 },
+    Committed { group: String, partition: PartitionArg, comparison: ComparisonOp, value: i64 },
     /// `reads orders = billing,audit`: exactly these applications do.
     Applications {
-        access: TopicAccess,
+        access: TopicAccessKind,
         topic: String,
         /// `!=` instead of `=`.
         negated: bool,
@@ -322,7 +323,7 @@ pub enum Predicate {
         names: Vec<String>,
     },
     /// `lost = 0`, `alive >= 2`.
-    Count { count: ClusterMetric, comparison: Comparison, value: u64 },
+    ClusterMetric { count: ClusterMetric, comparison: ComparisonOp, value: u64 },
 }
 
 /// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
@@ -333,17 +334,16 @@ pub trait ClusterQuery {
     /// The active controller.
     fn controller(&self) -> Option<Option<BrokerId>>;
     /// A list of brokers of a partition.
-    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>>;
+    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>>;
     /// A number of a partition, as the leader's replica or a broker's own has it.
-    fn partition_metric(&self, measure: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>)
-    -> Option<i64>;
-    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64>;
-    /// A consumer group; `None` if there is none of that name, or no coordinator to tell of it.
-    fn group(&self, _group: &str) -> Option<GroupStats> {
+    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64>;
+    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
+    /// A consumer group; `None` if there is none of that name, or no coordinator responds.
+    fn group_metrics(&self, _group: &str) -> Option<GroupMetrics> {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications(&self, _access: TopicAccess, _topic: &str) -> Option<Vec<String>> {
+    fn applications(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
         None
     }
 }
@@ -356,41 +356,41 @@ pub struct PredicateResult {
     pub observed: String,
 }
 
-impl Predicate {
+impl ClusterPredicate {
     /// The partition that it is about, if it is about one.
     pub fn partition(&self) -> Option<&PartitionArg> {
         match self {
-            Predicate::Leader { partition, .. }
-            | Predicate::Members { partition, .. }
-            | Predicate::Committed { partition, .. }
-            | Predicate::Measure { partition, .. } => Some(partition),
-            Predicate::Controller { .. }
-            | Predicate::Group { .. }
-            | Predicate::GroupState { .. }
-            | Predicate::Applications { .. }
-            | Predicate::Count { .. } => None,
+            ClusterPredicate::Leader { partition, .. }
+            | ClusterPredicate::ReplicaList { partition, .. }
+            | ClusterPredicate::Committed { partition, .. }
+            | ClusterPredicate::PartitionMetric { partition, .. } => Some(partition),
+            ClusterPredicate::Controller { .. }
+            | ClusterPredicate::GroupMetric { .. }
+            | ClusterPredicate::GroupState { .. }
+            | ClusterPredicate::Applications { .. }
+            | ClusterPredicate::ClusterMetric { .. } => None,
         }
     }
 
     /// The group that it is about, if it is about one.
     pub fn group(&self) -> Option<&str> {
         match self {
-            Predicate::Group { group, .. }
-            | Predicate::GroupState { group, .. }
-            | Predicate::Committed { group, .. } => Some(group),
-            Predicate::Leader { .. }
-            | Predicate::Members { .. }
-            | Predicate::Measure { .. }
-            | Predicate::Controller { .. }
-            | Predicate::Applications { .. }
-            | Predicate::Count { .. } => None,
+            ClusterPredicate::GroupMetric { group, .. }
+            | ClusterPredicate::GroupState { group, .. }
+            | ClusterPredicate::Committed { group, .. } => Some(group),
+            ClusterPredicate::Leader { .. }
+            | ClusterPredicate::ReplicaList { .. }
+            | ClusterPredicate::PartitionMetric { .. }
+            | ClusterPredicate::Controller { .. }
+            | ClusterPredicate::Applications { .. }
+            | ClusterPredicate::ClusterMetric { .. } => None,
         }
     }
 
-    /// Checks it against the facts of this moment.
+    /// Evaluates the predicate on the current state of a cluster.
     pub fn check(&self, source: &dyn ClusterQuery) -> PredicateResult {
         match self {
-            Predicate::Leader { partition, negated, broker } => {
+            ClusterPredicate::Leader { partition, negated, broker } => {
                 let observed = source.leader(partition);
                 evaluate(
                     format!("leader {partition}"),
@@ -399,7 +399,7 @@ impl Predicate {
                     format_optional_id,
                 )
             }
-            Predicate::Controller { negated, broker } => {
+            ClusterPredicate::Controller { negated, broker } => {
                 let observed = source.controller();
                 evaluate(
                     "controller".to_owned(),
@@ -408,45 +408,45 @@ impl Predicate {
                     format_optional_id,
                 )
             }
-            Predicate::Members { list, partition, negated, brokers } => {
+            ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
                 let observed = source.replica_list(*list, partition);
                 let same = |observed: &Vec<BrokerId>| match list {
-                    ReplicaList::Replicas => observed == brokers,
-                    ReplicaList::Isr => sorted(observed) == sorted(brokers),
+                    ReplicaListKind::Replicas => observed == brokers,
+                    ReplicaListKind::Isr => sorted(observed) == sorted(brokers),
                 };
-                let what = format!("{} {partition}", list.name());
-                evaluate(what, observed, |observed| same(observed) != *negated, |ids| ids_text(ids))
+                let subject_text = format!("{} {partition}", list.name());
+                evaluate(subject_text, observed, |observed| same(observed) != *negated, |ids| format_ids(ids))
             }
-            Predicate::Measure { measure, partition, on, comparison, value } => {
-                let observed = source.partition_metric(*measure, partition, *on);
-                let what = format!("{} {partition}{}", measure.name(), on_text(*on));
-                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+            ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
+                let observed = source.partition_metric(*metric, partition, *on);
+                let subject_text = format!("{} {partition}{}", metric.name(), format_on_broker(*on));
+                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
-            Predicate::Group { measure, group, comparison, value } => {
-                let observed = source.group(group).and_then(|source| measure.value_in(&source));
-                let what = format!("{} {group}", measure.name());
-                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+            ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
+                let observed = source.group_metrics(group).and_then(|source| metric.value_in(&source));
+                let subject_text = format!("{} {group}", metric.name());
+                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
-            Predicate::GroupState { group, negated, phase } => {
-                let observed = source.group(group).map(|source| source.phase);
+            ClusterPredicate::GroupState { group, negated, phase } => {
+                let observed = source.group_metrics(group).map(|source| source.phase);
                 let word = |observed: &GroupPhase| observed.name().to_owned();
                 evaluate(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
             }
-            Predicate::Committed { group, partition, comparison, value } => {
-                let all = source.group(group).map(|source| source.committed).unwrap_or_default();
+            ClusterPredicate::Committed { group, partition, comparison, value } => {
+                let all = source.group_metrics(group).map(|source| source.committed).unwrap_or_default();
                 let observed = all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
-                let what = format!("committed {group} {partition}");
-                evaluate(what, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                let subject_text = format!("committed {group} {partition}");
+                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
-            Predicate::Applications { access, topic, negated, names } => {
+            ClusterPredicate::Applications { access, topic, negated, names } => {
                 let observed = source.applications(*access, topic);
                 let same = |observed: &Vec<String>| {
                     observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
                 };
-                let what = format!("{} {topic}", access.name());
-                evaluate(what, observed, |observed| same(observed) != *negated, |names| names_text(names))
+                let subject_text = format!("{} {topic}", access.name());
+                evaluate(subject_text, observed, |observed| same(observed) != *negated, |names| format_names(names))
             }
-            Predicate::Count { count, comparison, value } => {
+            ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 let observed = source.cluster_metric(*count);
                 let holds = |observed: &u64| comparison.holds(observed, value);
                 evaluate(count.name().to_owned(), observed, holds, ToString::to_string)
@@ -456,20 +456,20 @@ impl Predicate {
 }
 
 fn evaluate<T>(
-    what: String,
+    subject_text: String,
     observed: Option<T>,
     holds: impl Fn(&T) -> bool,
     text: impl Fn(&T) -> String,
 ) -> PredicateResult {
     match observed {
         Some(observed) => {
-            PredicateResult { holds: holds(&observed), observed: format!("{what} is {}", text(&observed)) }
+            PredicateResult { holds: holds(&observed), observed: format!("{subject_text} is {}", text(&observed)) }
         }
-        None => PredicateResult { holds: false, observed: format!("{what} is not known") },
+        None => PredicateResult { holds: false, observed: format!("{subject_text} is not known") },
     }
 }
 
-fn on_text(on: Option<BrokerId>) -> String {
+fn format_on_broker(on: Option<BrokerId>) -> String {
     on.map_or_else(String::new, |broker| format!(" on {broker}"))
 }
 
@@ -483,16 +483,16 @@ fn format_optional_id(id: &Option<BrokerId>) -> String {
     id.map_or_else(|| "none".to_owned(), |id| id.to_string())
 }
 
-fn ids_text(ids: &[BrokerId]) -> String {
+fn format_ids(ids: &[BrokerId]) -> String {
     if ids.is_empty() { "none".to_owned() } else { join_ids(ids) }
 }
 
-fn names_text(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     if names.is_empty() { "none".to_owned() } else { names.join(",") }
 }
 
 /// `billing, audit`, each once.
-fn names(text: &str) -> Result<Vec<String>, String> {
+fn parse_names(text: &str) -> Result<Vec<String>, String> {
     let mut names: Vec<String> = text.split(',').map(|name| name.trim().to_owned()).collect();
     if names.iter().any(String::is_empty) {
         return Err(format!("`{text}` lacks a name: reads orders = billing,audit"));
@@ -502,11 +502,11 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     Ok(if names == ["none"] { Vec::new() } else { names })
 }
 
-impl ReplicaList {
+impl ReplicaListKind {
     fn name(self) -> &'static str {
         match self {
-            ReplicaList::Isr => "isr",
-            ReplicaList::Replicas => "replicas",
+            ReplicaListKind::Isr => "isr",
+            ReplicaListKind::Replicas => "replicas",
         }
     }
 }
@@ -543,58 +543,66 @@ pub(crate) const SUBJECTS: [&str; 28] = [
     "faults",
 ];
 
-impl FromStr for Predicate {
+impl FromStr for ClusterPredicate {
     type Err = String;
-    fn from_str(text: &str) -> Result<Predicate, String> {
+    fn from_str(text: &str) -> Result<ClusterPredicate, String> {
         let (subject, comparison, value) = split_comparison(text)?;
         let words: Vec<&str> = subject.split_whitespace().collect();
         let one_id = || if value == "none" { Ok(None) } else { parse_broker_id(value).map(Some) };
         match words.as_slice() {
-            ["leader", partition] => Ok(Predicate::Leader {
+            ["leader", partition] => Ok(ClusterPredicate::Leader {
                 partition: partition.parse()?,
-                negated: negated(comparison, text)?,
+                negated: is_negation(comparison, text)?,
                 broker: one_id()?,
             }),
-            ["controller"] => Ok(Predicate::Controller { negated: negated(comparison, text)?, broker: one_id()? }),
-            [word @ ("isr" | "replicas"), partition] => Ok(Predicate::Members {
-                list: if *word == "isr" { ReplicaList::Isr } else { ReplicaList::Replicas },
+            ["controller"] => {
+                Ok(ClusterPredicate::Controller { negated: is_negation(comparison, text)?, broker: one_id()? })
+            }
+            [word @ ("isr" | "replicas"), partition] => Ok(ClusterPredicate::ReplicaList {
+                list: if *word == "isr" { ReplicaListKind::Isr } else { ReplicaListKind::Replicas },
                 partition: partition.parse()?,
-                negated: negated(comparison, text)?,
+                negated: is_negation(comparison, text)?,
                 brokers: if value == "none" { Vec::new() } else { parse_broker_ids(value)? },
             }),
-            ["state", group] => Ok(Predicate::GroupState {
+            ["state", group] => Ok(ClusterPredicate::GroupState {
                 group: (*group).to_owned(),
-                negated: negated(comparison, text)?,
-                phase: phase(value)?,
+                negated: is_negation(comparison, text)?,
+                phase: parse_phase(value)?,
             }),
-            [word @ ("reads" | "writes"), topic] => Ok(Predicate::Applications {
-                access: if *word == "reads" { TopicAccess::Read } else { TopicAccess::Write },
+            [word @ ("reads" | "writes"), topic] => Ok(ClusterPredicate::Applications {
+                access: if *word == "reads" { TopicAccessKind::Read } else { TopicAccessKind::Write },
                 topic: (*topic).to_owned(),
-                negated: negated(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
-                names: names(value)?,
+                negated: is_negation(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
+                names: parse_names(value)?,
             }),
             ["committed", group, partition] => {
                 let (group, partition) = ((*group).to_owned(), partition.parse()?);
-                Ok(Predicate::Committed { group, partition, comparison, value: number(value)? })
+                Ok(ClusterPredicate::Committed { group, partition, comparison, value: parse_number(value)? })
             }
             [word, rest @ ..] => {
-                if let (Some((_, measure)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| name == word), rest)
-                {
+                if let (Some((_, metric)), [group]) = (GroupMetric::NAMES.iter().find(|(name, _)| name == word), rest) {
                     let group = (*group).to_owned();
-                    return Ok(Predicate::Group { measure: *measure, group, comparison, value: number(value)? });
+                    return Ok(ClusterPredicate::GroupMetric {
+                        metric: *metric,
+                        group,
+                        comparison,
+                        value: parse_number(value)?,
+                    });
                 }
-                let measure = PartitionMetric::NAMES.iter().find(|(name, _)| name == word);
-                if let (Some((_, measure)), [partition, on @ ..]) = (measure, rest) {
+                let metric = PartitionMetric::NAMES.iter().find(|(name, _)| name == word);
+                if let (Some((_, metric)), [partition, on @ ..]) = (metric, rest) {
                     let on = match on {
                         [] => None,
                         ["on", broker] => Some(parse_broker_id(broker)?),
                         _ => return Err(format!("`{text}`: write {word} {partition} on 2 for what broker 2 has")),
                     };
-                    let (measure, partition, value) = (*measure, partition.parse()?, number(value)?);
-                    return Ok(Predicate::Measure { measure, partition, on, comparison, value });
+                    let (metric, partition, value) = (*metric, partition.parse()?, parse_number(value)?);
+                    return Ok(ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value });
                 }
                 match (ClusterMetric::NAMES.iter().find(|(name, _)| name == word), rest) {
-                    (Some((_, count)), []) => Ok(Predicate::Count { count: *count, comparison, value: number(value)? }),
+                    (Some((_, count)), []) => {
+                        Ok(ClusterPredicate::ClusterMetric { count: *count, comparison, value: parse_number(value)? })
+                    }
                     _ => Err(unknown_subject_error(&subject)),
                 }
             }
@@ -603,9 +611,9 @@ impl FromStr for Predicate {
     }
 }
 
-fn split_comparison(text: &str) -> Result<(String, Comparison, &str), String> {
+fn split_comparison(text: &str) -> Result<(String, ComparisonOp, &str), String> {
     // The sign that comes first, and of those at one place the longest (the order of SIGNS).
-    let found = Comparison::SIGNS
+    let found = ComparisonOp::SIGNS
         .iter()
         .filter_map(|(sign, comparison)| text.find(sign).map(|at| (at, *sign, *comparison)))
         .min_by_key(|(at, sign, _)| (*at, std::cmp::Reverse(sign.len())));
@@ -619,22 +627,22 @@ fn split_comparison(text: &str) -> Result<(String, Comparison, &str), String> {
     Ok((text[..at].trim().to_owned(), comparison, value))
 }
 
-fn negated(comparison: Comparison, text: &str) -> Result<bool, String> {
+fn is_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> {
     match comparison {
-        Comparison::Equal => Ok(false),
-        Comparison::NotEqual => Ok(true),
+        ComparisonOp::Equal => Ok(false),
+        ComparisonOp::NotEqual => Ok(true),
         _ => Err(format!("`{text}`: brokers are compared with = or !=")),
     }
 }
 
-fn phase(text: &str) -> Result<GroupPhase, String> {
+fn parse_phase(text: &str) -> Result<GroupPhase, String> {
     let found = GroupPhase::NAMES.iter().find(|(word, _)| *word == text);
     found
         .map(|(_, phase)| *phase)
         .ok_or_else(|| format!("`{text}` is not a state of a group: stable, rebalancing or empty"))
 }
 
-fn number<T: FromStr>(text: &str) -> Result<T, String> {
+fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {
     text.replace(['_', ','], "").parse().map_err(|_| format!("`{text}` is no number"))
 }
 
@@ -642,35 +650,37 @@ fn unknown_subject_error(subject: &str) -> String {
     format!("`{subject}` is not a subject of conditions: {}", SUBJECTS.join(", "))
 }
 
-impl fmt::Display for Predicate {
+impl fmt::Display for ClusterPredicate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = |negated: &bool| if *negated { "!=" } else { "=" };
         match self {
-            Predicate::Leader { partition, negated, broker } => {
+            ClusterPredicate::Leader { partition, negated, broker } => {
                 write!(f, "leader {partition} {} {}", sign(negated), format_optional_id(broker))
             }
-            Predicate::Controller { negated, broker } => {
+            ClusterPredicate::Controller { negated, broker } => {
                 write!(f, "controller {} {}", sign(negated), format_optional_id(broker))
             }
-            Predicate::Members { list, partition, negated, brokers } => {
-                write!(f, "{} {partition} {} {}", list.name(), sign(negated), ids_text(brokers))
+            ClusterPredicate::ReplicaList { list, partition, negated, brokers } => {
+                write!(f, "{} {partition} {} {}", list.name(), sign(negated), format_ids(brokers))
             }
-            Predicate::Measure { measure, partition, on, comparison, value } => {
-                write!(f, "{} {partition}{} {comparison} {value}", measure.name(), on_text(*on))
+            ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
+                write!(f, "{} {partition}{} {comparison} {value}", metric.name(), format_on_broker(*on))
             }
-            Predicate::Group { measure, group, comparison, value } => {
-                write!(f, "{} {group} {comparison} {value}", measure.name())
+            ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
+                write!(f, "{} {group} {comparison} {value}", metric.name())
             }
-            Predicate::GroupState { group, negated, phase } => {
+            ClusterPredicate::GroupState { group, negated, phase } => {
                 write!(f, "state {group} {} {}", sign(negated), phase.name())
             }
-            Predicate::Committed { group, partition, comparison, value } => {
+            ClusterPredicate::Committed { group, partition, comparison, value } => {
                 write!(f, "committed {group} {partition} {comparison} {value}")
             }
-            Predicate::Applications { access, topic, negated, names } => {
-                write!(f, "{} {topic} {} {}", access.name(), sign(negated), names_text(names))
+            ClusterPredicate::Applications { access, topic, negated, names } => {
+                write!(f, "{} {topic} {} {}", access.name(), sign(negated), format_names(names))
             }
-            Predicate::Count { count, comparison, value } => write!(f, "{} {comparison} {value}", count.name()),
+            ClusterPredicate::ClusterMetric { count, comparison, value } => {
+                write!(f, "{} {comparison} {value}", count.name())
+            }
         }
     }
 }

@@ -14,9 +14,9 @@ pub enum Acks {
     All,
 }
 
-/// Records to send by hand.
+/// The records that a user has entered in the console's produce form.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ProduceDraft {
+pub struct ProduceFormInput {
     pub topic: String,
     /// A partition, or by key and else in turn.
     pub partition: Option<i32>,
@@ -43,7 +43,7 @@ pub struct DisplayRecord {
     /// The value, or `None` for a tombstone.
     pub value: Option<String>,
     pub headers: Vec<(String, String)>,
-    /// The leader epoch of its batch; −1 where the answer did not say.
+    /// The leader epoch of its batch; −1 if the response has none.
     pub leader_epoch: i32,
     /// Key or value hold bytes that are no text: what is shown cannot be sent again.
     pub is_binary: bool,

@@ -19,10 +19,10 @@ pub enum CommandOutcome {
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
-        /// What failed and who holds it.
+        /// What failed, and why.
         reason: String,
         /// What to do next. Empty when there is nothing.
-        next: String,
+        hint: String,
     },
 }
 
@@ -32,14 +32,14 @@ pub enum Reply {
     Done {
         /// For people: a sentence, or lines of output. No newline at the end. May be empty.
         text: String,
-        /// The same for programs; `null` if there is nothing to tell.
+        /// The same for programs; `null` if there is no data.
         data: Value,
     },
     /// It failed and nothing changed, or the reason says what did.
     Failed {
         /// What failed, and why: `broker 2 is not running`.
         reason: String,
-        /// With what a process ends: one of the constants below.
+        /// The exit code of the process: one of the constants below.
         exit_code: u8,
         /// The error code of the broker, if one refused the command.
         error_code: Option<ErrorCode>,
@@ -49,7 +49,7 @@ pub enum Reply {
 impl Reply {
     /// It failed, or an expectation does not hold.
     pub const FAILED: u8 = 1;
-    /// The command is no sentence of the language.
+    /// The command cannot be parsed.
     pub const USAGE: u8 = 2;
     /// This cluster cannot do it (a simulated one only, a remote one).
     pub const UNAVAILABLE: u8 = 3;
@@ -101,17 +101,17 @@ impl Reply {
                     }
                 }
             }
-            Reply::Failed { reason, .. } => CommandOutcome::Failed { reason, next: String::new() },
+            Reply::Failed { reason, .. } => CommandOutcome::Failed { reason, hint: String::new() },
         }
     }
 
     /// Whether it is done.
-    pub fn is_done(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         matches!(self, Reply::Done { .. })
     }
 }
 
-/// What failed, in words.
+/// A failure with this reason.
 impl From<String> for Reply {
     fn from(reason: String) -> Reply {
         Reply::failed(reason)

@@ -4,7 +4,7 @@
 
 use super::access::CredentialCommand;
 use super::broker_selector::BrokerSelector;
-use super::display::LineBuilder;
+use super::display::CommandLine;
 use clap::Subcommand;
 
 /// Verbs about certificates.
@@ -69,11 +69,11 @@ impl CertCommand {
         }
     }
 
-    pub(super) fn to_line(&self) -> LineBuilder {
+    pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            CertCommand::Expire { who } => LineBuilder::new("cert expire").words(who),
-            CertCommand::Renew { who } => LineBuilder::new("cert renew").words(who),
-            CertCommand::Rotate => LineBuilder::new("cert rotate"),
+            CertCommand::Expire { who } => CommandLine::new("cert expire").raw_args(who),
+            CertCommand::Renew { who } => CommandLine::new("cert renew").raw_args(who),
+            CertCommand::Rotate => CommandLine::new("cert rotate"),
         }
     }
 }
@@ -100,13 +100,13 @@ impl UserCommand {
         }
     }
 
-    pub(super) fn to_line(&self) -> LineBuilder {
+    pub(super) fn to_line(&self) -> CommandLine {
         let verb = match self {
             UserCommand::Lock { .. } => "user lock",
             UserCommand::Password { .. } => "user password",
             UserCommand::Restore { .. } => "user restore",
             UserCommand::Scram(command) => return command.to_line(),
         };
-        LineBuilder::new(verb).word(self.name())
+        CommandLine::new(verb).arg(self.name())
     }
 }

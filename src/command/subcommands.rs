@@ -6,13 +6,13 @@
 //! Not here: values of several words (`multiword_args.rs`), descriptions and examples (`help.rs`).
 
 use super::broker_selector::BrokerSelector;
-use super::predicate::Predicate;
+use super::predicate::ClusterPredicate;
 use super::values::{
-    ApiName, ByteRate, ByteSize, LinkSpec, PartitionArg, Percentage, Rate, ReplicaAssignment, Setting, Skew,
-    StartPosition, parse_broker_id, parse_duration,
+    ApiKeyArg, ByteRate, ByteSize, KeyValueArg, LinkSelector, PartitionArg, Percentage, RecordRate, ReplicaAssignment,
+    SkewMillis, StartPosition, parse_broker_id, parse_duration,
 };
 use crate::link_faults::LinkFaults;
-use crate::{Acks, ProduceDraft};
+use crate::{Acks, ProduceFormInput};
 use clap::{Args, Subcommand, ValueEnum};
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
@@ -36,12 +36,12 @@ pub enum BrokerCommand {
 /// How long `run` lets the cluster's clock run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunLimit {
-    /// On, until somebody pauses it.
+    /// Until `pause`.
     Unlimited,
-    /// For so long, then it stands still.
+    /// For this duration; then the cluster pauses.
     For(Duration),
-    /// Until something is true, then it stands still.
-    Until(Predicate),
+    /// Until a condition is true; then the cluster pauses.
+    Until(ClusterPredicate),
 }
 
 /// Verbs about links between brokers.
@@ -50,12 +50,12 @@ pub enum LinkCommand {
     /// Cut a link: everything sent over it is lost
     Cut {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
     },
     /// Delay everything sent over a link
     Delay {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
         /// The delay
         #[arg(value_name = "DURATION", value_parser = parse_duration)]
         by: Duration,
@@ -66,7 +66,7 @@ pub enum LinkCommand {
     /// Lose a share of the messages on a link
     Lose {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
         /// The share of messages
         #[arg(value_name = "PERCENT")]
         share: Percentage,
@@ -74,7 +74,7 @@ pub enum LinkCommand {
     /// Reorder a share of the messages on a link
     Reorder {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
         /// The share of messages
         #[arg(value_name = "PERCENT")]
         share: Percentage,
@@ -82,17 +82,17 @@ pub enum LinkCommand {
     /// Hold messages back until `link release`
     Hold {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
     },
     /// Release the messages that a link holds back
     Release {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
     },
     /// Limit the throughput of a link
     Throttle {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
         /// The limit, in bytes per second
         #[arg(value_name = "BYTES/s")]
         rate: ByteRate,
@@ -100,13 +100,13 @@ pub enum LinkCommand {
     /// Remove every fault of a link
     Heal {
         #[command(flatten)]
-        link: LinkSpec,
+        link: LinkSelector,
     },
 }
 
 impl LinkCommand {
     /// The links it is about.
-    pub fn link(&self) -> &LinkSpec {
+    pub fn link(&self) -> &LinkSelector {
         match self {
             LinkCommand::Cut { link }
             | LinkCommand::Delay { link, .. }
@@ -134,22 +134,22 @@ impl LinkCommand {
     }
 }
 
-/// Which half of an exchange.
+/// Selects the request or the response of an API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MessageDirection {
+pub enum RequestOrResponse {
     /// The request does not arrive.
     Request,
-    /// The request is carried out, its answer does not arrive.
+    /// The request is executed, and its response does not arrive.
     Response,
 }
 
 /// `response of Produce`: a kind of message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MessageKind {
+pub struct MessageSelector {
     /// Which half of the exchange.
-    pub direction: MessageDirection,
+    pub direction: RequestOrResponse,
     /// Of which request.
-    pub api: ApiName,
+    pub api: ApiKeyArg,
 }
 
 /// Verbs about single messages.
@@ -159,7 +159,7 @@ pub enum DropCommand {
     Next {
         /// Which kind.
         #[command(flatten)]
-        traffic: MessageKind,
+        traffic: MessageSelector,
         /// Only at this broker; the default is the broker that gets the next one
         #[arg(long, value_name = "ID", value_parser = parse_broker_id)]
         broker: Option<BrokerId>,
@@ -251,7 +251,7 @@ pub enum ClockCommand {
 pub struct ClockSkew {
     pub brokers: BrokerSelector,
     /// By how much.
-    pub skew: Skew,
+    pub skew: SkewMillis,
 }
 
 /// Verbs about consumer groups.
@@ -361,7 +361,7 @@ pub enum TopicCommand {
         assignment: Option<ReplicaAssignment>,
         /// A topic setting; repeat the option for more
         #[arg(long, value_name = "KEY=VALUE")]
-        config: Vec<Setting>,
+        config: Vec<KeyValueArg>,
     },
     /// Add partitions to a topic, or change its settings
     #[command(group = clap::ArgGroup::new("change").args(["partitions", "config"]).required(true).multiple(true))]
@@ -374,7 +374,7 @@ pub enum TopicCommand {
         partitions: Option<i32>,
         /// A topic setting; repeat the option for more
         #[arg(long, value_name = "KEY=VALUE")]
-        config: Vec<Setting>,
+        config: Vec<KeyValueArg>,
     },
     /// Change the replication factor of a topic
     Replicate {
@@ -438,7 +438,7 @@ pub enum ConfigCommand {
         entity: ConfigEntity,
         /// Set a value; repeat the option for more
         #[arg(long, value_name = "KEY=VALUE")]
-        set: Vec<Setting>,
+        set: Vec<KeyValueArg>,
         /// Return to the default; repeat the option for more
         #[arg(long, value_name = "KEY")]
         delete: Vec<String>,
@@ -459,7 +459,7 @@ pub struct ReassignOptions {
     pub batch: Option<u32>,
 }
 
-fn partition_to_move(text: &str) -> Result<PartitionArg, String> {
+fn parse_partition_arg(text: &str) -> Result<PartitionArg, String> {
     text.parse().map_err(|reason| format!("{reason}, or `reassign topic` for all of a topic"))
 }
 
@@ -469,7 +469,7 @@ pub enum ReassignCommand {
     /// Move partitions to the given brokers
     Start {
         /// The partitions
-        #[arg(required = true, value_name = "PARTITION", value_parser = partition_to_move)]
+        #[arg(required = true, value_name = "PARTITION", value_parser = parse_partition_arg)]
         partitions: Vec<PartitionArg>,
         /// The new replicas, the preferred leader first: 2,3,1
         #[arg(long, value_name = "IDS", required = true, value_delimiter = ',', value_parser = parse_broker_id)]
@@ -543,7 +543,7 @@ pub enum ProduceCommand {
     Records(ProduceOptions),
     /// End a steady load; without a name, all of them.
     Stop {
-        /// Its name: what `--name` said, else the topic.
+        /// The load's name: `--name`, or else the topic.
         name: Option<String>,
     },
 }
@@ -564,7 +564,7 @@ pub struct ProduceOptions {
     pub key: Option<String>,
     /// A header; repeat the option for more
     #[arg(long, value_name = "KEY=VALUE")]
-    pub header: Vec<Setting>,
+    pub header: Vec<KeyValueArg>,
     /// The partition [default: by key; without a key in turn]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partition: Option<i32>,
@@ -577,13 +577,13 @@ pub struct ProduceOptions {
     pub open_transaction: Option<String>,
     /// How much, how fast.
     #[command(flatten)]
-    pub load: LoadOptions,
+    pub load: ProduceLoadOptions,
 }
 
 impl ProduceOptions {
-    /// What a form wants to have written.
-    pub fn from_draft(draft: &ProduceDraft) -> ProduceOptions {
-        let header = |(key, value): &(String, String)| Setting { key: key.clone(), value: value.clone() };
+    /// The options for the records of the console's produce form.
+    pub fn from_draft(draft: &ProduceFormInput) -> ProduceOptions {
+        let header = |(key, value): &(String, String)| KeyValueArg { key: key.clone(), value: value.clone() };
         ProduceOptions {
             topic: draft.topic.clone(),
             value: draft.value.clone(),
@@ -593,11 +593,11 @@ impl ProduceOptions {
             partition: draft.partition,
             acks: draft.acks,
             open_transaction: None,
-            load: LoadOptions { count: Some(u64::from(draft.count.max(1))), ..LoadOptions::default() },
+            load: ProduceLoadOptions { count: Some(u64::from(draft.count.max(1))), ..ProduceLoadOptions::default() },
         }
     }
 
-    /// What a load that it begins is called.
+    /// The name of the load that these options start.
     pub fn load_name(&self) -> &str {
         self.load.name.as_deref().unwrap_or(&self.topic)
     }
@@ -605,13 +605,13 @@ impl ProduceOptions {
 
 /// How many records, how large, how fast.
 #[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
-pub struct LoadOptions {
+pub struct ProduceLoadOptions {
     /// Number of records [default: 1, with --rate unlimited]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub count: Option<u64>,
     /// Keep writing at this rate, and track every acknowledged record in the ledger
     #[arg(long, value_name = "N/s")]
-    pub rate: Option<Rate>,
+    pub rate: Option<RecordRate>,
     /// The size of generated values
     #[arg(long, value_name = "SIZE")]
     pub size: Option<ByteSize>,
@@ -655,16 +655,16 @@ pub struct ConsumeOptions {
     pub rack: Option<String>,
     /// Whether as a member of a group.
     #[command(flatten)]
-    pub membership: GroupOptions,
+    pub membership: GroupMemberOptions,
 }
 
 impl ConsumeOptions {
     /// What the group itself decides, where it is a share group: an option for it would have no effect.
     ///
     /// # Errors
-    /// If there is such an option, in words.
+    /// If such an option is set.
     pub fn validate(&self) -> Result<(), String> {
-        let GroupOptions { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
+        let GroupMemberOptions { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
             &self.membership
         else {
             return Ok(());
@@ -688,7 +688,7 @@ impl ConsumeOptions {
 /// How a reader is a member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(skip)]
-pub struct GroupOptions {
+pub struct GroupMemberOptions {
     /// Join this consumer group: share its partitions, and commit offsets
     #[arg(long, value_name = "GROUP", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     #[arg(conflicts_with_all = ["from", "partition"], help_heading = "Consumer group")]
@@ -711,18 +711,18 @@ pub struct GroupOptions {
     pub protocol: GroupProtocol,
 }
 
-impl GroupOptions {
-    /// The session timeout unless another is said.
+impl GroupMemberOptions {
+    /// The default session timeout.
     pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 }
 
-impl Default for GroupOptions {
-    fn default() -> GroupOptions {
-        GroupOptions {
+impl Default for GroupMemberOptions {
+    fn default() -> GroupMemberOptions {
+        GroupMemberOptions {
             group: None,
             reset: AutoOffsetReset::default(),
             instance_id: None,
-            session_timeout: GroupOptions::SESSION_TIMEOUT,
+            session_timeout: GroupMemberOptions::SESSION_TIMEOUT,
             protocol: GroupProtocol::default(),
         }
     }

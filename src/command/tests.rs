@@ -1,13 +1,13 @@
-//! The language as a table: lines and what they mean, lines that are wrong and what is said, and the round trip.
+//! The language as a table: lines and what they mean, invalid lines and their errors, and the round trip.
 
 use super::access::{AclChange, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ClusterQuery, Comparison, GroupMetric, GroupPhase, GroupStats, PartitionMetric, PredicateResult,
-    ReplicaList, ShareGroupStats, TopicAccess,
+    ClusterMetric, ClusterQuery, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric, PredicateResult,
+    ReplicaListKind, ShareRecordCounts, TopicAccessKind,
 };
 use super::values::{
-    ApiName, ByteRate, ByteSize, LinkSpec, MessageApi, Percentage, Rate, RateUnit, ReplicaAssignment, Setting, Skew,
-    Speed, StartPosition,
+    ApiKeyArg, ByteRate, ByteSize, KeyValueArg, LinkSelector, MessageApiName, Percentage, RateUnit, RecordRate,
+    ReplicaAssignment, SkewMillis, SpeedFactor, StartPosition,
 };
 use super::*;
 use crate::Acks;
@@ -50,7 +50,7 @@ fn a_broker_selector_takes_several_words() {
 
 #[test]
 fn links_are_one_way_or_both() {
-    let link = |from: &[i32], to: &[i32], one_way| LinkSpec { from: ids(from), to: ids(to), one_way };
+    let link = |from: &[i32], to: &[i32], one_way| LinkSelector { from: ids(from), to: ids(to), one_way };
     for (line, expected) in [
         ("link cut 1 2", link(&[1], &[2], false)),
         ("link cut 1>2", link(&[1], &[2], true)),
@@ -65,15 +65,15 @@ fn links_are_one_way_or_both() {
         assert_eq!(parsed(line), Command::Link(LinkCommand::Cut { link: expected }), "{line}");
     }
     let pairs = |pairs: &[(i32, i32)]| pairs.iter().map(|(a, b)| (BrokerId(*a), BrokerId(*b))).collect::<Vec<_>>();
-    assert_eq!(link(&[1], &[2, 3], false).directed(), pairs(&[(1, 2), (1, 3), (2, 1), (3, 1)]));
-    assert_eq!(link(&[1, 2], &[2], true).directed(), pairs(&[(1, 2)]));
+    assert_eq!(link(&[1], &[2, 3], false).directed_links(), pairs(&[(1, 2), (1, 3), (2, 1), (3, 1)]));
+    assert_eq!(link(&[1, 2], &[2], true).directed_links(), pairs(&[(1, 2)]));
     assert_eq!(parsed("link heal 1 clients").to_string(), "link heal 1 clients");
     assert!(parse_line("link cut clients clients").is_err());
 }
 
 #[test]
 fn faults_take_their_amount_last() {
-    let link = LinkSpec { from: ids(&[1]), to: ids(&[2]), one_way: false };
+    let link = LinkSelector { from: ids(&[1]), to: ids(&[2]), one_way: false };
     let by = Duration::from_millis(200);
     let delay = |jitter| Command::Link(LinkCommand::Delay { link: link.clone(), by, jitter });
     assert_eq!(parsed("link delay 1 2 200ms"), delay(None));
@@ -83,13 +83,16 @@ fn faults_take_their_amount_last() {
     let rate = ByteRate(ByteSize(64 * 1024));
     assert_eq!(parsed("link throttle 1 2 64KiB/s"), Command::Link(LinkCommand::Throttle { link, rate }));
     let skew = |millis| {
-        Command::Clock(ClockCommand::Skew(ClockSkew { brokers: BrokerSelector::Ids(ids(&[2])), skew: Skew { millis } }))
+        Command::Clock(ClockCommand::Skew(ClockSkew {
+            brokers: BrokerSelector::Ids(ids(&[2])),
+            skew: SkewMillis { millis },
+        }))
     };
     assert_eq!(parsed("clock skew 2 +5s"), skew(5_000));
     assert_eq!(parsed("clock skew 2 -500ms"), skew(-500));
     let slow = DiskCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
     assert_eq!(parsed("disk slow leader of orders-0 50ms"), Command::Disk(slow));
-    let traffic = MessageKind { direction: MessageDirection::Response, api: ApiName(ApiKey::Produce) };
+    let traffic = MessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
     assert_eq!(
         parsed("drop next response of produce"),
         Command::Drop(DropCommand::Next { traffic, broker: None, count: 1 })
@@ -99,23 +102,23 @@ fn faults_take_their_amount_last() {
 #[test]
 fn predicates_of_every_kind() {
     let wait = |predicate, seconds| Command::Wait { predicate, within: Duration::from_secs(seconds) };
-    let leader = |negated, broker| Predicate::Leader { partition: orders(0), negated, broker };
-    let isr = |brokers: &[i32]| Predicate::Members {
-        list: ReplicaList::Isr,
+    let leader = |negated, broker| ClusterPredicate::Leader { partition: orders(0), negated, broker };
+    let isr = |brokers: &[i32]| ClusterPredicate::ReplicaList {
+        list: ReplicaListKind::Isr,
         partition: orders(0),
         negated: false,
         brokers: ids(brokers),
     };
-    let count = |count, comparison, value| Predicate::Count { count, comparison, value };
+    let count = |count, comparison, value| ClusterPredicate::ClusterMetric { count, comparison, value };
     for (line, command) in [
         ("wait leader orders-0 = 2 --within 5s", wait(leader(false, Some(BrokerId(2))), 5)),
         ("wait leader orders-0 != none", wait(leader(true, None), 10)),
         ("wait --within 1m isr orders-0 = 1,2", wait(isr(&[1, 2]), 60)),
         ("wait isr orders-0=1,2", wait(isr(&[1, 2]), 10)),
-        ("wait lost = 0", wait(count(ClusterMetric::Lost, Comparison::Equal, 0), 10)),
-        ("wait alive >= 2", wait(count(ClusterMetric::Alive, Comparison::AtLeast, 2), 10)),
-        ("wait acked > 10,000", wait(count(ClusterMetric::Acked, Comparison::Greater, 10_000), 10)),
-        ("wait controller = 1", wait(Predicate::Controller { negated: false, broker: Some(BrokerId(1)) }, 10)),
+        ("wait lost = 0", wait(count(ClusterMetric::Lost, ComparisonOp::Equal, 0), 10)),
+        ("wait alive >= 2", wait(count(ClusterMetric::Alive, ComparisonOp::AtLeast, 2), 10)),
+        ("wait acked > 10,000", wait(count(ClusterMetric::Acked, ComparisonOp::Greater, 10_000), 10)),
+        ("wait controller = 1", wait(ClusterPredicate::Controller { negated: false, broker: Some(BrokerId(1)) }, 10)),
     ] {
         assert_eq!(parsed(line), command, "{line}");
     }
@@ -131,7 +134,7 @@ fn predicate_results_name_the_observed_value() {
         fn controller(&self) -> Option<Option<BrokerId>> {
             Some(Some(BrokerId(1)))
         }
-        fn replica_list(&self, _: ReplicaList, _: &PartitionArg) -> Option<Vec<BrokerId>> {
+        fn replica_list(&self, _: ReplicaListKind, _: &PartitionArg) -> Option<Vec<BrokerId>> {
             Some(ids(&[3, 1]))
         }
         fn partition_metric(&self, _: PartitionMetric, _: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
@@ -140,16 +143,23 @@ fn predicate_results_name_the_observed_value() {
         fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
             (count == ClusterMetric::Alive).then_some(2)
         }
-        fn group(&self, group: &str) -> Option<GroupStats> {
+        fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
             let phase = GroupPhase::Rebalancing;
             let committed = vec![(orders(0), 5)];
-            let share_stats = Some(ShareGroupStats { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
+            let share_stats = Some(ShareRecordCounts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
             let generation = Some(7);
-            (group == "app").then_some(GroupStats { phase, members: 2, generation, lag: None, committed, share_stats })
+            (group == "app").then_some(GroupMetrics {
+                phase,
+                members: 2,
+                generation,
+                lag: None,
+                committed,
+                share_stats,
+            })
         }
-        fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
+        fn applications(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
-            (topic == "orders").then(|| if does == TopicAccess::Read { readers } else { Vec::new() })
+            (topic == "orders").then(|| if does == TopicAccessKind::Read { readers } else { Vec::new() })
         }
     }
     for (predicate, holds, observed) in [
@@ -180,7 +190,8 @@ fn predicate_results_name_the_observed_value() {
         ("writes orders = none", true, "writes orders is none"),
         ("writes nothing = none", false, "writes nothing is not known"),
     ] {
-        let verdict = predicate.parse::<Predicate>().unwrap_or_else(|error| panic!("{error}")).check(&FakeCluster);
+        let verdict =
+            predicate.parse::<ClusterPredicate>().unwrap_or_else(|error| panic!("{error}")).check(&FakeCluster);
         assert_eq!(verdict, PredicateResult { holds, observed: observed.to_owned() }, "{predicate}");
     }
 }
@@ -192,8 +203,8 @@ fn produce_writes_or_stops() {
         panic!("no records")
     };
     assert_eq!((produce.topic.as_str(), produce.acks), ("orders", Acks::Leader));
-    assert_eq!(produce.load.rate, Some(Rate { count: 50, per: RateUnit::Second }));
-    assert_eq!(produce.load.rate.map(Rate::interval), Some(Duration::from_millis(20)));
+    assert_eq!(produce.load.rate, Some(RecordRate { count: 50, per: RateUnit::Second }));
+    assert_eq!(produce.load.rate.map(RecordRate::interval), Some(Duration::from_millis(20)));
     let stop = |name: Option<&str>| Command::Produce(ProduceCommand::Stop { name: name.map(str::to_owned) });
     assert_eq!(parsed("produce stop"), stop(None));
     assert_eq!(parsed("produce stop shop"), stop(Some("shop")));
@@ -207,8 +218,8 @@ fn a_line_is_split_like_a_shell_does() {
         panic!("no records")
     };
     assert_eq!((produce.value.as_deref(), produce.key.as_deref()), (Some("two words"), Some("a b")));
-    assert_eq!(parse_line("kill '2"), Err(ParseError::UnclosedQuote));
-    assert_eq!(parse_line("  # nothing"), Err(ParseError::Empty));
+    assert_eq!(parse_line("kill '2"), Err(CommandParseError::UnclosedQuote));
+    assert_eq!(parse_line("  # nothing"), Err(CommandParseError::Empty));
 }
 
 #[test]
@@ -247,7 +258,7 @@ fn unknown_commands_suggest_the_nearest() {
         ("frobnicate", ""),
     ] {
         match parse_line(typed) {
-            Err(ParseError::UnknownCommand { nearest: named, .. }) => assert_eq!(named, nearest, "{typed}"),
+            Err(CommandParseError::UnknownCommand { nearest: named, .. }) => assert_eq!(named, nearest, "{typed}"),
             other => panic!("{typed}: {other:?}"),
         }
     }
@@ -296,7 +307,7 @@ fn errors_are_one_sentence_with_the_usage() {
         ),
     ] {
         match parse_line(line) {
-            Err(ParseError::Usage { reason: actual, usage: shown }) => {
+            Err(CommandParseError::Usage { reason: actual, usage: shown }) => {
                 assert_eq!(actual, reason, "{line}");
                 assert!(usage.is_empty() || shown.starts_with(usage), "{line}: {shown}");
             }
@@ -308,7 +319,7 @@ fn errors_are_one_sentence_with_the_usage() {
 #[test]
 fn help_is_returned_as_text() {
     for line in ["kill --help", "help kill", "topic --help", "help"] {
-        assert!(matches!(parse_line(line), Err(ParseError::Help(text)) if text.contains("Usage")), "{line}");
+        assert!(matches!(parse_line(line), Err(CommandParseError::Help(text)) if text.contains("Usage")), "{line}");
     }
 }
 
@@ -348,9 +359,9 @@ fn values_keep_their_meaning() {
         assert_eq!(text.parse(), Ok(from), "{text}");
     }
     for wrong in ["1.2345", "-1", "", ".", "1e3", "0.0"] {
-        assert!(wrong.parse::<Speed>().is_err(), "{wrong}");
+        assert!(wrong.parse::<SpeedFactor>().is_err(), "{wrong}");
     }
-    assert_eq!("0.25x".parse(), Ok(Speed { permille: 250 }));
+    assert_eq!("0.25x".parse(), Ok(SpeedFactor { permille: 250 }));
     for wrong in ["101%", "20", "%", "0.00001%"] {
         assert!(wrong.parse::<Percentage>().is_err(), "{wrong}");
     }
@@ -389,37 +400,37 @@ fn any_selector() -> impl Strategy<Value = BrokerSelector> {
     ]
 }
 
-fn any_link() -> impl Strategy<Value = LinkSpec> {
+fn any_link() -> impl Strategy<Value = LinkSelector> {
     let ends = || prop_oneof![4 => any_ids(), 1 => Just(ids(&[-1])), 1 => Just(ids(&[1, -1]))];
     (ends(), ends(), any::<bool>())
-        .prop_map(|(from, to, one_way)| LinkSpec { from, to, one_way })
-        .prop_filter("a link of its own", |link| !link.directed().is_empty())
+        .prop_map(|(from, to, one_way)| LinkSelector { from, to, one_way })
+        .prop_filter("a link of its own", |link| !link.directed_links().is_empty())
 }
 
-fn any_setting() -> impl Strategy<Value = Setting> {
-    ("[a-z.]{1,12}", ".{0,12}").prop_map(|(key, value)| Setting { key, value })
+fn any_setting() -> impl Strategy<Value = KeyValueArg> {
+    ("[a-z.]{1,12}", ".{0,12}").prop_map(|(key, value)| KeyValueArg { key, value })
 }
 
-fn any_comparison() -> impl Strategy<Value = Comparison> {
+fn any_comparison() -> impl Strategy<Value = ComparisonOp> {
     prop_oneof![
-        Just(Comparison::Equal),
-        Just(Comparison::NotEqual),
-        Just(Comparison::Less),
-        Just(Comparison::AtMost),
-        Just(Comparison::Greater),
-        Just(Comparison::AtLeast)
+        Just(ComparisonOp::Equal),
+        Just(ComparisonOp::NotEqual),
+        Just(ComparisonOp::Less),
+        Just(ComparisonOp::AtMost),
+        Just(ComparisonOp::Greater),
+        Just(ComparisonOp::AtLeast)
     ]
 }
 
-fn any_rate() -> impl Strategy<Value = Rate> {
+fn any_rate() -> impl Strategy<Value = RecordRate> {
     let per = prop_oneof![Just(RateUnit::Second), Just(RateUnit::Minute), Just(RateUnit::Hour)];
-    (1..u32::MAX, per).prop_map(|(count, per)| Rate { count, per })
+    (1..u32::MAX, per).prop_map(|(count, per)| RecordRate { count, per })
 }
 
-fn any_predicate() -> impl Strategy<Value = Predicate> {
+fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
     let one = || proptest::option::of(any_id());
-    let list = prop_oneof![Just(ReplicaList::Isr), Just(ReplicaList::Replicas)];
-    let measure = prop_oneof![
+    let list = prop_oneof![Just(ReplicaListKind::Isr), Just(ReplicaListKind::Replicas)];
+    let metric = prop_oneof![
         Just(PartitionMetric::LeaderEpoch),
         Just(PartitionMetric::LogStartOffset),
         Just(PartitionMetric::LogEndOffset)
@@ -428,46 +439,45 @@ fn any_predicate() -> impl Strategy<Value = Predicate> {
     let phase = prop_oneof![Just(GroupPhase::Empty), Just(GroupPhase::Rebalancing), Just(GroupPhase::Stable)];
     let count = proptest::sample::select(ClusterMetric::NAMES.to_vec()).prop_map(|(_, count)| count);
     prop_oneof![
-        (any_partition(), any::<bool>(), one()).prop_map(|(partition, negated, broker)| Predicate::Leader {
+        (any_partition(), any::<bool>(), one()).prop_map(|(partition, negated, broker)| ClusterPredicate::Leader {
             partition,
             negated,
             broker
         }),
-        (any::<bool>(), one()).prop_map(|(negated, broker)| Predicate::Controller { negated, broker }),
-        (list, any_partition(), any::<bool>(), prop_oneof![any_ids(), Just(Vec::new())])
-            .prop_map(|(list, partition, negated, brokers)| Predicate::Members { list, partition, negated, brokers }),
-        (measure, any_partition(), one(), any_comparison(), 0..i64::MAX).prop_map(
-            |(measure, partition, on, comparison, value)| Predicate::Measure {
-                measure,
+        (any::<bool>(), one()).prop_map(|(negated, broker)| ClusterPredicate::Controller { negated, broker }),
+        (list, any_partition(), any::<bool>(), prop_oneof![any_ids(), Just(Vec::new())]).prop_map(
+            |(list, partition, negated, brokers)| ClusterPredicate::ReplicaList { list, partition, negated, brokers }
+        ),
+        (metric, any_partition(), one(), any_comparison(), 0..i64::MAX).prop_map(
+            |(metric, partition, on, comparison, value)| ClusterPredicate::PartitionMetric {
+                metric,
                 partition,
                 on,
                 comparison,
                 value
             }
         ),
-        (of_group, any_name(), any_comparison(), 0..i64::MAX)
-            .prop_map(|(measure, group, comparison, value)| Predicate::Group { measure, group, comparison, value }),
-        (any_name(), any::<bool>(), phase).prop_map(|(group, negated, phase)| Predicate::GroupState {
+        (of_group, any_name(), any_comparison(), 0..i64::MAX).prop_map(|(metric, group, comparison, value)| {
+            ClusterPredicate::GroupMetric { metric, group, comparison, value }
+        }),
+        (any_name(), any::<bool>(), phase).prop_map(|(group, negated, phase)| ClusterPredicate::GroupState {
             group,
             negated,
             phase
         }),
         (any_name(), any_partition(), any_comparison(), 0..i64::MAX).prop_map(
-            |(group, partition, comparison, value)| Predicate::Committed { group, partition, comparison, value }
+            |(group, partition, comparison, value)| ClusterPredicate::Committed { group, partition, comparison, value }
         ),
         (any::<bool>(), any_name(), any::<bool>(), proptest::collection::btree_set(any_name(), 0..3)).prop_map(
-            |(reads, topic, negated, names)| Predicate::Applications {
-                access: if reads { TopicAccess::Read } else { TopicAccess::Write },
+            |(reads, topic, negated, names)| ClusterPredicate::Applications {
+                access: if reads { TopicAccessKind::Read } else { TopicAccessKind::Write },
                 topic,
                 negated,
                 names: names.into_iter().filter(|name| name != "none").collect()
             }
         ),
-        (count, any_comparison(), any::<u64>()).prop_map(|(count, comparison, value)| Predicate::Count {
-            count,
-            comparison,
-            value
-        }),
+        (count, any_comparison(), any::<u64>())
+            .prop_map(|(count, comparison, value)| ClusterPredicate::ClusterMetric { count, comparison, value }),
     ]
 }
 
@@ -498,7 +508,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let size = value.is_none().then_some(size);
             // A transaction takes neither.
             let open_transaction = (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
-            let load = LoadOptions { count, rate, size, name };
+            let load = ProduceLoadOptions { count, rate, size, name };
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
             Command::Produce(ProduceCommand::Records(ProduceOptions {
                 topic,
@@ -515,7 +525,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
     )
 }
 
-fn any_membership() -> impl Strategy<Value = GroupOptions> {
+fn any_membership() -> impl Strategy<Value = GroupMemberOptions> {
     let reset =
         prop_oneof![Just(AutoOffsetReset::Earliest), Just(AutoOffsetReset::Latest), Just(AutoOffsetReset::None)];
     let protocol = prop_oneof![
@@ -525,7 +535,7 @@ fn any_membership() -> impl Strategy<Value = GroupOptions> {
         Just(GroupProtocol::Share)
     ];
     (".{1,12}", reset, proptest::option::of(".{1,8}"), any_duration(), protocol).prop_map(
-        |(group, reset, instance_id, session_timeout, protocol)| GroupOptions {
+        |(group, reset, instance_id, session_timeout, protocol)| GroupMemberOptions {
             group: Some(group),
             reset,
             instance_id,
@@ -561,8 +571,8 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
 }
 
 fn any_fault() -> impl Strategy<Value = Command> {
-    let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(ApiName);
-    let direction = prop_oneof![Just(MessageDirection::Request), Just(MessageDirection::Response)];
+    let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(ApiKeyArg);
+    let direction = prop_oneof![Just(RequestOrResponse::Request), Just(RequestOrResponse::Response)];
     let link = prop_oneof![
         any_link().prop_map(|link| LinkCommand::Cut { link }),
         (any_link(), any_duration(), proptest::option::of(any_duration()))
@@ -592,8 +602,8 @@ fn any_fault() -> impl Strategy<Value = Command> {
         any::<u64>().prop_map(|id| MessageCommand::Drop { id }),
         (any::<u64>(), any_duration()).prop_map(|(id, by)| MessageCommand::Delay { id, by }),
     ];
-    let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(MessageApi);
-    let bugs: Vec<&str> = Bug::names().collect();
+    let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(MessageApiName);
+    let bugs: Vec<&str> = MutantArg::names().collect();
     let bug = proptest::sample::select(bugs).prop_map(|word| word.parse().expect("a bug"));
     prop_oneof![
         bug.prop_map(|bug| Command::Plant { bug }),
@@ -607,10 +617,10 @@ fn any_fault() -> impl Strategy<Value = Command> {
         link.prop_map(Command::Link),
         disk.prop_map(Command::Disk),
         (any_selector(), -10_000_000..10_000_000_i64).prop_map(|(selector, millis)| Command::Clock(
-            ClockCommand::Skew(ClockSkew { brokers: selector, skew: Skew { millis } })
+            ClockCommand::Skew(ClockSkew { brokers: selector, skew: SkewMillis { millis } })
         )),
         (direction, api, proptest::option::of(any_id()), 1..9_u32).prop_map(|(direction, api, broker, count)| {
-            Command::Drop(DropCommand::Next { traffic: MessageKind { direction, api }, broker, count })
+            Command::Drop(DropCommand::Next { traffic: MessageSelector { direction, api }, broker, count })
         }),
     ]
 }
@@ -670,7 +680,7 @@ fn any_access() -> impl Strategy<Value = Command> {
         }),
         any_name().prop_map(|name| Command::User(UserCommand::Scram(CredentialCommand::Remove { name }))),
         (target, quotas).prop_map(|(target, quotas)| {
-            let quota = |(key, value): (String, u32)| Setting { key, value: value.to_string() };
+            let quota = |(key, value): (String, u32)| KeyValueArg { key, value: value.to_string() };
             Command::Quota(QuotaCommand::Set { whose: target, quotas: quotas.into_iter().map(quota).collect() })
         }),
     ]
@@ -689,7 +699,7 @@ fn any_command() -> impl Strategy<Value = Command> {
     prop_oneof![
         any_selector().prop_map(|selector| Command::Kill { who: selector }),
         any_selector().prop_map(|selector| Command::Broker(BrokerCommand::Remove { who: selector })),
-        (1..100_000_u32).prop_map(|permille| Command::Speed { speed: Speed { permille } }),
+        (1..100_000_u32).prop_map(|permille| Command::Speed { speed: SpeedFactor { permille } }),
         any_fault(),
         any_topic_command().prop_map(Command::Topic),
         (entity, proptest::collection::vec(any_setting(), 1..3), proptest::collection::vec("[a-z.]{1,9}", 0..3))
@@ -700,7 +710,7 @@ fn any_command() -> impl Strategy<Value = Command> {
         any_produce(),
         (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
             .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
-                let (membership, rack) = (GroupOptions::default(), follow.then(|| topic.clone()));
+                let (membership, rack) = (GroupMemberOptions::default(), follow.then(|| topic.clone()));
                 let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
                 Command::Consume(ConsumeCommand::Records(consume))
             }),
@@ -710,7 +720,9 @@ fn any_command() -> impl Strategy<Value = Command> {
                 let (max, follow, rack) = (None, false, None);
                 let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
                 Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {
-                    Some((name, rate)) => ConsumeCommand::Join(Box::new(BackgroundConsumer { consume, name, rate })),
+                    Some((name, rate)) => {
+                        ConsumeCommand::Join(Box::new(BackgroundConsumerSpec { consume, name, rate }))
+                    }
                     None => ConsumeCommand::Records(consume),
                 })
             }
@@ -718,7 +730,7 @@ fn any_command() -> impl Strategy<Value = Command> {
         proptest::option::of(any_name()).prop_map(|name| Command::Consume(ConsumeCommand::Stop { name })),
         (any_name(), any_rate()).prop_map(|(name, rate)| Command::Consume(ConsumeCommand::Slow { name, rate })),
         any_name().prop_map(|name| {
-            let with = Acknowledgement::Release;
+            let with = AcknowledgeTypeArg::Release;
             Command::Consume(ConsumeCommand::Acknowledge { name, with })
         }),
         (".{1,12}", any_name(), any_start_position(), any::<bool>())

@@ -9,7 +9,7 @@ pub fn kafka_defaults() -> ClusterConfig {
     ClusterConfig::preset(Timing::Kafka, "", 3)
 }
 
-/// A round time as one says it: `0.6 s`, `9 s`, `5 min`.
+/// Formats a round duration: `0.6 s`, `9 s`, `5 min`.
 pub(crate) fn format_round_ms(ms: u64) -> String {
     match ms {
         120_000.. if ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),

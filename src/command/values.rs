@@ -29,11 +29,11 @@ pub struct PartitionArg {
 impl FromStr for PartitionArg {
     type Err = String;
     fn from_str(text: &str) -> Result<PartitionArg, String> {
-        let wrong = || format!("`{text}` is not a partition: write orders-0");
-        let (topic, number) = text.rsplit_once('-').ok_or_else(wrong)?;
-        let partition = number.parse::<u32>().ok().and_then(|number| i32::try_from(number).ok()).ok_or_else(wrong)?;
+        let error = || format!("`{text}` is not a partition: write orders-0");
+        let (topic, number) = text.rsplit_once('-').ok_or_else(error)?;
+        let partition = number.parse::<u32>().ok().and_then(|number| i32::try_from(number).ok()).ok_or_else(error)?;
         if topic.is_empty() || topic.contains(char::is_whitespace) {
-            return Err(wrong());
+            return Err(error());
         }
         Ok(PartitionArg { topic: topic.to_owned(), partition })
     }
@@ -64,8 +64,8 @@ pub fn join_ids(ids: &[BrokerId]) -> String {
 }
 
 /// `1 partition`, `3 partitions`.
-pub fn pluralize(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+pub fn pluralize(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Reads a duration as people write it: `500ms`, `2s`, `1m30s`.
@@ -74,7 +74,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 }
 
 /// Writes a duration so that it is one word and is read back exactly.
-pub fn duration_argument(duration: Duration) -> String {
+pub fn format_duration_arg(duration: Duration) -> String {
     humantime::format_duration(duration).to_string().replace(' ', "")
 }
 
@@ -116,23 +116,23 @@ pub fn unescape(text: &str) -> String {
 }
 
 /// How a link's end at the clients is written.
-pub const CLIENTS: &str = "clients";
+pub const CLIENTS_KEYWORD: &str = "clients";
 
 /// One side of a link: brokers, or the clients of those on the other side.
 fn parse_link_side(text: &str) -> Result<Vec<BrokerId>, String> {
-    let end = |word: &str| if word == CLIENTS { Ok(link_faults::CLIENTS) } else { parse_broker_id(word) };
+    let end = |word: &str| if word == CLIENTS_KEYWORD { Ok(link_faults::CLIENTS) } else { parse_broker_id(word) };
     text.split(',').map(|word| end(word.trim())).collect()
 }
 
 /// Writes a link's end: `2`, `clients`.
 pub fn format_link_end(end: BrokerId) -> String {
-    if end == link_faults::CLIENTS { CLIENTS.to_owned() } else { end.to_string() }
+    if end == link_faults::CLIENTS { CLIENTS_KEYWORD.to_owned() } else { end.to_string() }
 }
 
 /// Links between brokers, and between brokers and their clients: both ways (`1 2`) or one way (`1>2`, in a shell
 /// `1 to 2`). Each side may name several ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LinkSpec {
+pub struct LinkSelector {
     /// The ends on one side; the senders, if it is one way. [`link_faults::CLIENTS`] stands for the clients.
     pub from: Vec<BrokerId>,
     /// The ends on the other side.
@@ -141,9 +141,9 @@ pub struct LinkSpec {
     pub one_way: bool,
 }
 
-impl LinkSpec {
+impl LinkSelector {
     /// Every directed link meant: sender and receiver, each pair once, never a broker with itself.
-    pub fn directed(&self) -> Vec<(BrokerId, BrokerId)> {
+    pub fn directed_links(&self) -> Vec<(BrokerId, BrokerId)> {
         let mut links = std::collections::BTreeSet::new();
         for &from in &self.from {
             for &to in self.to.iter().filter(|to| **to != from) {
@@ -157,9 +157,9 @@ impl LinkSpec {
     }
 }
 
-impl FromStr for LinkSpec {
+impl FromStr for LinkSelector {
     type Err = String;
-    fn from_str(text: &str) -> Result<LinkSpec, String> {
+    fn from_str(text: &str) -> Result<LinkSelector, String> {
         let spaced = text.replace("->", " > ").replace('>', " > ");
         let words: Vec<&str> = spaced.split_whitespace().collect();
         let (from, to, one_way) = match words.as_slice() {
@@ -167,8 +167,8 @@ impl FromStr for LinkSpec {
             [from, to] => (from, to, false),
             _ => return Err(format!("`{text}` is not a link: write 1 2 (both ways), 1 to 2 (one way) or 1 clients")),
         };
-        let link = LinkSpec { from: parse_link_side(from)?, to: parse_link_side(to)?, one_way };
-        if link.directed().is_empty() {
+        let link = LinkSelector { from: parse_link_side(from)?, to: parse_link_side(to)?, one_way };
+        if link.directed_links().is_empty() {
             let message = if link.from.contains(&link_faults::CLIENTS) {
                 "clients have no link to each other"
             } else {
@@ -180,7 +180,7 @@ impl FromStr for LinkSpec {
     }
 }
 
-impl fmt::Display for LinkSpec {
+impl fmt::Display for LinkSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let between = if self.one_way { " to " } else { " " };
         let side = |ends: &[BrokerId]| ends.iter().copied().map(format_link_end).collect::<Vec<_>>().join(",");
@@ -236,16 +236,16 @@ pub enum RateUnit {
     Hour,
 }
 
-/// So many records a unit of time: `50/s`, `6/m`. A bare number is meant a second.
+/// A number of records per unit of time: `50/s`, `6/m`. A bare number is per second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Rate {
+pub struct RecordRate {
     /// How many, from 1.
     pub count: u32,
     /// In which time.
     pub per: RateUnit,
 }
 
-impl Rate {
+impl RecordRate {
     /// The pause between two records that keeps the rate.
     pub fn interval(self) -> Duration {
         let unit = match self.per {
@@ -257,23 +257,23 @@ impl Rate {
     }
 }
 
-impl FromStr for Rate {
+impl FromStr for RecordRate {
     type Err = String;
-    fn from_str(text: &str) -> Result<Rate, String> {
-        let wrong = || format!("`{text}` is not a rate: write 50/s, 30/m or 5/h");
+    fn from_str(text: &str) -> Result<RecordRate, String> {
+        let error = || format!("`{text}` is not a rate: write 50/s, 30/m or 5/h");
         let (count, unit) = text.split_once('/').unwrap_or((text, "s"));
-        let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(wrong)?;
+        let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(error)?;
         let per = match unit.trim() {
             "s" | "sec" | "second" => RateUnit::Second,
             "m" | "min" | "minute" => RateUnit::Minute,
             "h" | "hour" => RateUnit::Hour,
-            _ => return Err(wrong()),
+            _ => return Err(error()),
         };
-        Ok(Rate { count, per })
+        Ok(RecordRate { count, per })
     }
 }
 
-impl fmt::Display for Rate {
+impl fmt::Display for RecordRate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = match self.per {
             RateUnit::Second => "s",
@@ -325,28 +325,28 @@ fn format_fixed_point(value: u32, places: u32) -> String {
 
 /// How fast the cluster's time runs against real time: `0.1` is ten times slower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Speed {
+pub struct SpeedFactor {
     /// Cluster seconds per 1000 real seconds; never 0 (that is a pause).
     pub permille: u32,
 }
 
-impl Speed {
+impl SpeedFactor {
     /// Real time.
-    pub const NORMAL: Speed = Speed { permille: 1_000 };
+    pub const NORMAL: SpeedFactor = SpeedFactor { permille: 1_000 };
 }
 
-impl FromStr for Speed {
+impl FromStr for SpeedFactor {
     type Err = String;
-    fn from_str(text: &str) -> Result<Speed, String> {
+    fn from_str(text: &str) -> Result<SpeedFactor, String> {
         match parse_fixed_point(text.strip_suffix(['x', '×']).unwrap_or(text), 3) {
             Some(0) => Err("speed 0 is not possible: use `pause`".to_owned()),
-            Some(permille) => Ok(Speed { permille }),
+            Some(permille) => Ok(SpeedFactor { permille }),
             None => Err(format!("`{text}` is not a speed: write 1, 0.5 or 0.1")),
         }
     }
 }
 
-impl fmt::Display for Speed {
+impl fmt::Display for SpeedFactor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&format_fixed_point(self.permille, 3))
     }
@@ -354,33 +354,33 @@ impl fmt::Display for Speed {
 
 /// A bug of Kafka's history, by the name that `kafkarium sim --mutants` has for it, or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Bug(pub Option<Mutant>);
+pub struct MutantArg(pub Option<Mutant>);
 
-impl Bug {
+impl MutantArg {
     /// The word for no bug.
     const NONE: &str = "none";
 
     /// Every word that is one.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        std::iter::once(Bug::NONE).chain(Mutant::all().map(Mutant::name))
+        std::iter::once(MutantArg::NONE).chain(Mutant::all().map(Mutant::name))
     }
 }
 
-impl FromStr for Bug {
+impl FromStr for MutantArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<Bug, String> {
+    fn from_str(text: &str) -> Result<MutantArg, String> {
         match Mutant::by_name(text) {
-            None if text != Bug::NONE => {
+            None if text != MutantArg::NONE => {
                 Err(format!("`{text}` is not a known bug: `kafkarium sim --mutants` lists them"))
             }
-            mutant => Ok(Bug(mutant)),
+            mutant => Ok(MutantArg(mutant)),
         }
     }
 }
 
-impl fmt::Display for Bug {
+impl fmt::Display for MutantArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.0.map_or(Bug::NONE, Mutant::name))
+        f.write_str(self.0.map_or(MutantArg::NONE, Mutant::name))
     }
 }
 
@@ -409,54 +409,54 @@ impl fmt::Display for Percentage {
 
 /// By how much a clock is wrong: `+5s` ahead, `-500ms` behind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Skew {
+pub struct SkewMillis {
     /// Milliseconds added to the true time.
     pub millis: i64,
 }
 
-impl FromStr for Skew {
+impl FromStr for SkewMillis {
     type Err = String;
-    fn from_str(text: &str) -> Result<Skew, String> {
+    fn from_str(text: &str) -> Result<SkewMillis, String> {
         let (behind, size) = match text.strip_prefix(['-', '−']) {
             Some(size) => (true, size),
             None => (false, text.strip_prefix('+').unwrap_or(text)),
         };
-        let wrong = || format!("`{text}` is not a skew: write +5s (ahead) or -500ms (behind)");
+        let error = || format!("`{text}` is not a skew: write +5s (ahead) or -500ms (behind)");
         let millis =
-            parse_duration(size).ok().and_then(|size| i64::try_from(size.as_millis()).ok()).ok_or_else(wrong)?;
-        Ok(Skew { millis: if behind { -millis } else { millis } })
+            parse_duration(size).ok().and_then(|size| i64::try_from(size.as_millis()).ok()).ok_or_else(error)?;
+        Ok(SkewMillis { millis: if behind { -millis } else { millis } })
     }
 }
 
-impl fmt::Display for Skew {
+impl fmt::Display for SkewMillis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.millis < 0 { '-' } else { '+' };
-        write!(f, "{sign}{}", duration_argument(Duration::from_millis(self.millis.unsigned_abs())))
+        write!(f, "{sign}{}", format_duration_arg(Duration::from_millis(self.millis.unsigned_abs())))
     }
 }
 
 /// One setting: `retention.ms=1000`. The value may be empty and may hold further `=`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Setting {
+pub struct KeyValueArg {
     /// Kafka's name of it.
     pub key: String,
     /// Its value, as text.
     pub value: String,
 }
 
-impl FromStr for Setting {
+impl FromStr for KeyValueArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<Setting, String> {
+    fn from_str(text: &str) -> Result<KeyValueArg, String> {
         match text.split_once('=') {
             Some((key, value)) if !key.trim().is_empty() => {
-                Ok(Setting { key: key.trim().to_owned(), value: value.to_owned() })
+                Ok(KeyValueArg { key: key.trim().to_owned(), value: value.to_owned() })
             }
             _ => Err(format!("`{text}` is not a setting: write KEY=VALUE")),
         }
     }
 }
 
-impl fmt::Display for Setting {
+impl fmt::Display for KeyValueArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}={}", self.key, self.value)
     }
@@ -532,17 +532,17 @@ impl fmt::Display for StartPosition {
             StartPosition::Latest => f.write_str("latest"),
             StartPosition::Offset(offset) => offset.fmt(f),
             StartPosition::Last(last) => write!(f, "-{last}"),
-            StartPosition::Ago(ago) => f.write_str(&duration_argument(*ago)),
+            StartPosition::Ago(ago) => f.write_str(&format_duration_arg(*ago)),
             StartPosition::Timestamp(millis) => f.write_str(&format_timestamp(*millis)),
         }
     }
 }
 
-/// The name of what a message between clients and brokers, or between brokers, is about, whatever its case.
+/// The name of an API of clients or between brokers. Parsing ignores case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MessageApi(pub &'static str);
+pub struct MessageApiName(pub &'static str);
 
-/// What brokers ask each other (`PeerRequest::api_name`).
+/// The APIs between brokers (`PeerRequest::api_name`).
 const INTER_BROKER_APIS: [&str; 18] = [
     "AddPartitionsToTxn",
     "AllocateProducerIds",
@@ -564,22 +564,22 @@ const INTER_BROKER_APIS: [&str; 18] = [
     "WriteTxnMarkers",
 ];
 
-impl FromStr for MessageApi {
+impl FromStr for MessageApiName {
     type Err = String;
-    fn from_str(text: &str) -> Result<MessageApi, String> {
+    fn from_str(text: &str) -> Result<MessageApiName, String> {
         let of_clients = kafkarium_protocol::api::ApiKey::ALL.iter().map(|api| api.name());
         INTER_BROKER_APIS
             .into_iter()
             .chain(of_clients)
             .find(|name| name.eq_ignore_ascii_case(text))
-            .map(MessageApi)
+            .map(MessageApiName)
             .ok_or_else(|| {
                 format!("`{text}` is not an API that brokers send here: Produce, Fetch, AlterPartition, Vote, …")
             })
     }
 }
 
-impl fmt::Display for MessageApi {
+impl fmt::Display for MessageApiName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0)
     }
@@ -587,19 +587,19 @@ impl fmt::Display for MessageApi {
 
 /// A request's name in Kafka's protocol, whatever its case: `Produce`, `AlterPartition`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ApiName(pub ApiKey);
+pub struct ApiKeyArg(pub ApiKey);
 
-impl FromStr for ApiName {
+impl FromStr for ApiKeyArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<ApiName, String> {
+    fn from_str(text: &str) -> Result<ApiKeyArg, String> {
         ApiKey::iter()
             .find(|key| format!("{key:?}").eq_ignore_ascii_case(text))
-            .map(ApiName)
+            .map(ApiKeyArg)
             .ok_or_else(|| format!("`{text}` is not an API of Kafka: Produce, Fetch, Metadata, AlterPartition, …"))
     }
 }
 
-impl fmt::Display for ApiName {
+impl fmt::Display for ApiKeyArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.0)
     }

@@ -2,13 +2,13 @@
 //! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
 //! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
 
-use crate::api::ControllerApi;
+use crate::api::ControllerHandler;
 use crate::config::{BrokerConfig, ClusterConfig};
-use crate::controller::admin::Requester;
+use crate::controller::admin::AdminRequester;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
-use crate::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
+use crate::controller::{Controller, ControllerDecision, ControllerEnv, ControllerReply, ControllerRequest};
 use crate::io::{Ctx, RequestToken, Wake};
 use crate::mutant::Mutant;
 use crate::quorum::Quorum;
@@ -46,7 +46,7 @@ pub enum RequestOrigin {
 
 /// A response that can be sent.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ReadyResponse {
+pub struct ReadyControllerReply {
     pub origin: RequestOrigin,
     /// The response; `None` if this broker is no longer the controller.
     pub reply: Option<ControllerReply>,
@@ -77,34 +77,40 @@ impl ActiveController {
     }
 
     /// The metadata log has lost records permanently: creates topics again whose logs this broker still has.
-    pub(crate) fn restore(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &BrokerConfig, found: &[OrphanLog]) {
+    pub(crate) fn restore_orphan_topics(
+        &mut self,
+        cx: &mut Ctx,
+        quorum: &mut Quorum,
+        config: &BrokerConfig,
+        orphans: &[OrphanLog],
+    ) {
         let decision =
-            self.controller.restore_topics(&mut controller_env(cx, quorum, &config.cluster), config.broker, found);
+            self.controller.restore_topics(&mut controller_env(cx, quorum, &config.cluster), config.broker, orphans);
         self.apply_decision(cx, quorum, decision, None);
     }
 
     /// Handles a request of a broker, which can be this one.
-    pub(crate) fn on_request(
+    pub(crate) fn on_broker_request(
         &mut self,
         cx: &mut Ctx,
         quorum: &mut Quorum,
         config: &ClusterConfig,
         origin: RequestOrigin,
-        request: &BrokerRequest,
+        request: &ControllerRequest,
     ) {
         let decision = self.controller.handle_broker_request(&mut controller_env(cx, quorum, config), request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
     /// Handles a client's request.
-    pub(crate) fn on_admin(
+    pub(crate) fn on_admin_request(
         &mut self,
         cx: &mut Ctx,
         quorum: &mut Quorum,
         config: &ClusterConfig,
         origin: RequestOrigin,
-        requester: Requester,
-        request: &dyn ControllerApi,
+        requester: AdminRequester,
+        request: &dyn ControllerHandler,
     ) {
         let decision =
             self.controller.handle_admin_request(&mut controller_env(cx, quorum, config), requester, request);
@@ -154,26 +160,26 @@ impl ActiveController {
     }
 
     /// The responses whose records are committed and applied.
-    pub fn take_committed(&mut self, applied_end: i64) -> Vec<ReadyResponse> {
+    pub fn take_committed(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
         let mut responses = Vec::new();
         while let Some(entry) = self.waiting.first_entry() {
             if entry.key().0 > applied_end {
                 break;
             }
             let (origin, reply) = entry.remove();
-            responses.push(ReadyResponse { origin, reply: Some(reply) });
+            responses.push(ReadyControllerReply { origin, reply: Some(reply) });
         }
         responses
     }
 
     /// This broker no longer leads the quorum: all senders have to retry with the next controller.
-    pub fn resign(self) -> Vec<ReadyResponse> {
-        self.waiting.into_values().map(|(origin, _)| ReadyResponse { origin, reply: None }).collect()
+    pub fn resign(self) -> Vec<ReadyControllerReply> {
+        self.waiting.into_values().map(|(origin, _)| ReadyControllerReply { origin, reply: None }).collect()
     }
 
     /// The unfenced brokers, each with the expiry of its session.
-    pub fn sessions(&self) -> Vec<(BrokerId, Instant)> {
-        self.controller.sessions().collect()
+    pub fn broker_sessions(&self) -> Vec<(BrokerId, Instant)> {
+        self.controller.broker_sessions().collect()
     }
 
     /// The number of responses that wait for the metadata log.
@@ -195,6 +201,6 @@ fn controller_env<'a>(cx: &'a mut Ctx, quorum: &Quorum, config: &'a ClusterConfi
         epoch: quorum.epoch(),
         rng: cx.rng,
         config,
-        committed: quorum.high_watermark(),
+        high_watermark: quorum.high_watermark(),
     }
 }

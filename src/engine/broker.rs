@@ -7,18 +7,18 @@
 use crate::access::AccessControl;
 use crate::access::acl::AccessConfig;
 use crate::access::login::ANONYMOUS;
-use crate::active_controller::{ActiveController, ReadyResponse, RequestOrigin};
+use crate::active_controller::{ActiveController, ReadyControllerReply, RequestOrigin};
 use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
 use crate::controller::image::{MetadataDelta, MetadataImage};
-use crate::controller::{BrokerRequest, ControllerReply};
-use crate::data_loss::StoreLosses;
+use crate::controller::{ControllerReply, ControllerRequest};
+use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
-use crate::io::{Ctx, Effect, Input, LogRead, ReadError, Wake};
+use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
 use crate::lifecycle::BrokerLifecycle;
 use crate::mutant::Mutant;
-use crate::observe::{BrokerSnapshot, EventKind, LeaderLog, SnapshotScope};
+use crate::observe::{BrokerSnapshot, EventKind, LeaderLogRef, SnapshotScope};
 use crate::producer_ids::ProducerIdManager;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::quota::QuotaManager;
@@ -26,19 +26,19 @@ use crate::replica::{ReplicaEnv, ReplicaManager};
 use crate::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
-use crate::share::shard::StateRequester;
+use crate::share::shard::ShareStateRequester;
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::share::state_client::ShareStateClient;
 use crate::telemetry::ClientMetricsManager;
 use crate::time::Instant;
-use crate::txn::markers::{MarkerRequester, MarkerWrites};
-use crate::txn::verification::PendingVerifications;
-use crate::txn::{AddRequester, TransactionCoordinators};
+use crate::txn::markers::{PendingMarkerWrites, TxnMarkerRequester};
+use crate::txn::verification::PendingTxnVerifications;
+use crate::txn::{AddPartitionsRequester, TransactionCoordinators};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
 use kafkarium_protocol::peer::{
-    AllocateProducerIdsRequest, ForwardResponse, PeerBody, PeerMessage, PeerRequest, PeerResponse,
+    AllocateProducerIdsRequest, ForwardResponse, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,17 +58,17 @@ pub struct Broker {
     pub(crate) groups: GroupCoordinators,
     pub(crate) txns: TransactionCoordinators,
     /// The coordinators of share partitions.
-    pub(crate) share_states: ShareCoordinators,
+    pub(crate) share_coordinators: ShareCoordinators,
     /// The share partitions that this broker leads.
     pub(crate) shares: SharePartitionManager,
     /// Requests to the coordinators of share partitions.
-    pub(crate) share_calls: ShareStateClient,
+    pub(crate) share_state_client: ShareStateClient,
     /// Markers that are being written for coordinators.
-    pub(crate) marker_writes: MarkerWrites,
+    pub(crate) marker_writes: PendingMarkerWrites,
     /// Requests that wait for a transaction coordinator's verification.
-    pub(crate) verifications: PendingVerifications,
+    pub(crate) verifications: PendingTxnVerifications,
     /// Clients' requests for the controller that are in progress, or wait for a controller.
-    pub(crate) forwards: crate::api::forward_queue::ForwardQueue,
+    pub(crate) forwards: crate::api::forward_queue::ForwardingManager,
     /// The logins and rights of clients; `None` while nothing is restricted.
     access: Option<Box<AccessControl>>,
     /// Metrics that clients push.
@@ -94,10 +94,10 @@ impl Broker {
     ///
     /// # Errors
     /// If the store cannot be read.
-    pub fn recover(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, ReadError> {
+    pub fn recover(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
         cx.mutant = config.cluster.mutant;
         cx.emit(EventKind::Started { was_clean: cx.log().was_clean() });
-        let losses = StoreLosses::read(cx.log());
+        let losses = StoreDataLoss::read(cx.log());
         losses.emit_events(&mut cx);
         let mut rng = cx.rng.fork("quorum");
         let quorum = Quorum::recover(&config, cx.log(), &losses, cx.now, &mut rng)?;
@@ -111,12 +111,12 @@ impl Broker {
             producer_ids: ProducerIdManager::default(),
             groups: GroupCoordinators::default(),
             txns: TransactionCoordinators::default(),
-            share_states: ShareCoordinators::default(),
+            share_coordinators: ShareCoordinators::default(),
             shares: SharePartitionManager::default(),
-            share_calls: ShareStateClient::default(),
-            marker_writes: MarkerWrites::default(),
-            verifications: PendingVerifications::default(),
-            forwards: crate::api::forward_queue::ForwardQueue::default(),
+            share_state_client: ShareStateClient::default(),
+            marker_writes: PendingMarkerWrites::default(),
+            verifications: PendingTxnVerifications::default(),
+            forwards: crate::api::forward_queue::ForwardingManager::default(),
             access: config.cluster.has_authorizer.then(Box::default),
             telemetry: ClientMetricsManager::default(),
             quotas: None,
@@ -151,8 +151,8 @@ impl Broker {
                     self.early_requests.push((caller, request));
                 }
             }
-            Input::ConnectionOpened { connection, arrival } => {
-                self.access.get_or_insert_default().on_connection_opened(connection, arrival, &self.config.cluster);
+            Input::ConnectionOpened { connection, info } => {
+                self.access.get_or_insert_default().on_connection_opened(connection, info, &self.config.cluster);
             }
             Input::ConnectionClosed(connection) => {
                 if let Some(access) = &mut self.access {
@@ -166,13 +166,13 @@ impl Broker {
                 self.verifications.on_connection_closed(connection);
                 self.replicas.on_connection_closed(connection);
                 if !self.shares.is_idle() {
-                    self.with_shares(&mut cx, |shares, cx, context| {
+                    self.with_share_partitions(&mut cx, |shares, cx, context| {
                         shares.on_connection_closed(cx, context, connection)
                     });
                 }
             }
             Input::ProviderKeys(keys) => self.config.cluster.clients.jwt_validator = Some(keys),
-            Input::Peer { from, message } => self.on_peer(&mut cx, from, message),
+            Input::Peer { from, message } => self.on_peer_message(&mut cx, from, message),
             Input::LinkDown { peer } => {
                 for result in self.rpc.fail_peer(peer) {
                     self.on_rpc_result(&mut cx, result);
@@ -183,7 +183,7 @@ impl Broker {
                 self.with_replicas(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
             }
             Input::StoreHasCapacity => {
-                self.with_replicas(&mut cx, |replicas, cx, rpc, env| replicas.on_store_capacity(cx, rpc, env));
+                self.with_replicas(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
             }
             Input::ControlledShutdown => self.lifecycle.begin_shutdown(&mut cx),
         }
@@ -280,7 +280,7 @@ impl Broker {
     }
 
     /// A snapshot of the broker's state.
-    pub fn snapshot(&self, scope: &SnapshotScope, log: &dyn LogRead, now: Instant) -> BrokerSnapshot {
+    pub fn snapshot(&self, scope: &SnapshotScope, log: &dyn LogReader, now: Instant) -> BrokerSnapshot {
         BrokerSnapshot {
             broker: self.config.broker,
             at: now,
@@ -288,7 +288,7 @@ impl Broker {
             is_fenced: self.lifecycle.is_fenced(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.snapshot(),
-            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveController::sessions),
+            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveController::broker_sessions),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
             records_in: self.replicas.records_in(),
@@ -333,7 +333,7 @@ impl Broker {
     }
 
     /// The log of a partition that this broker leads.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLog> {
+    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogRef> {
         self.replicas.leader_log(id)
     }
 
@@ -393,8 +393,8 @@ impl Broker {
     }
 
     /// The coordinators of share partitions on this broker.
-    pub fn share_states(&self) -> &ShareCoordinators {
-        &self.share_states
+    pub fn share_coordinators(&self) -> &ShareCoordinators {
+        &self.share_coordinators
     }
 
     /// The share partitions that this broker leads.
@@ -450,10 +450,10 @@ impl Broker {
         self.expire_forwards(cx);
     }
 
-    fn on_peer(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
+    fn on_peer_message(&mut self, cx: &mut Ctx, from: BrokerId, message: PeerMessage) {
         match message.body {
-            PeerBody::Request(request) => self.on_peer_request(cx, from, message.correlation_id, request),
-            PeerBody::Response(response) => {
+            PeerMessageBody::Request(request) => self.on_peer_request(cx, from, message.correlation_id, request),
+            PeerMessageBody::Response(response) => {
                 if let Some(request) = self.rpc.take_request(from, message.correlation_id) {
                     self.on_rpc_result(cx, RpcResult { request, outcome: Ok(response) });
                 }
@@ -465,7 +465,7 @@ impl Broker {
         let for_quorum = |broker: &mut Broker, cx: &mut Ctx, request: QuorumRequest| {
             broker.quorum.on_request(cx, &mut broker.rpc, from, correlation_id, request);
         };
-        let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: BrokerRequest| {
+        let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: ControllerRequest| {
             broker.send_to_local_controller(cx, RequestOrigin::Peer { broker: from, correlation_id }, &request);
         };
         match request {
@@ -474,37 +474,39 @@ impl Broker {
             PeerRequest::EndQuorumEpoch(request) => for_quorum(self, cx, QuorumRequest::EndEpoch(request)),
             PeerRequest::QuorumFetch(request) => for_quorum(self, cx, QuorumRequest::Fetch(request)),
             PeerRequest::FetchSnapshot(request) => for_quorum(self, cx, QuorumRequest::FetchSnapshot(request)),
-            PeerRequest::RegisterBroker(request) => for_controller(self, cx, BrokerRequest::Register(request)),
-            PeerRequest::BrokerHeartbeat(request) => for_controller(self, cx, BrokerRequest::Heartbeat(request)),
-            PeerRequest::AlterPartition(request) => for_controller(self, cx, BrokerRequest::AlterPartition(request)),
+            PeerRequest::RegisterBroker(request) => for_controller(self, cx, ControllerRequest::Register(request)),
+            PeerRequest::BrokerHeartbeat(request) => for_controller(self, cx, ControllerRequest::Heartbeat(request)),
+            PeerRequest::AlterPartition(request) => {
+                for_controller(self, cx, ControllerRequest::AlterPartition(request))
+            }
             PeerRequest::AllocateProducerIds(request) => {
-                for_controller(self, cx, BrokerRequest::AllocateProducerIds(request));
+                for_controller(self, cx, ControllerRequest::AllocateProducerIds(request));
             }
             PeerRequest::Forward(forward) => {
                 let origin = RequestOrigin::PeerForward { broker: from, correlation_id };
                 self.handle_admin_locally(cx, origin, &forward);
             }
             PeerRequest::AddPartitionsToTxn(request) => {
-                self.add_partitions(cx, AddRequester::Peer(from, correlation_id), request);
+                self.add_partitions(cx, AddPartitionsRequester::Peer(from, correlation_id), request);
             }
             PeerRequest::WriteTxnMarkers(request) => {
-                self.write_markers(cx, MarkerRequester::Peer(from, correlation_id), request.markers);
+                self.write_markers(cx, TxnMarkerRequester::Peer(from, correlation_id), request.markers);
             }
             PeerRequest::ShareState(request) => {
-                self.on_share_state_request(cx, StateRequester::Peer(from, correlation_id), &request);
+                self.on_share_state_request(cx, ShareStateRequester::Peer(from, correlation_id), &request);
             }
             PeerRequest::ReplicaFetch(fetch) => {
                 self.with_replicas(cx, |replicas, cx, rpc, env| {
-                    replicas.on_peer_fetch(cx, rpc, env, from, correlation_id, fetch);
+                    replicas.on_follower_fetch(cx, rpc, env, from, correlation_id, fetch);
                 });
             }
         }
     }
 
     /// Passes a request to the controller on this broker; without one the response is NOT_CONTROLLER.
-    fn send_to_local_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &BrokerRequest) {
+    fn send_to_local_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &ControllerRequest) {
         if let Some(controller) = &mut self.controller {
-            controller.on_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
+            controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
         } else if let RequestOrigin::Peer { broker, correlation_id } = origin {
             Rpc::respond(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
         }
@@ -513,9 +515,9 @@ impl Broker {
     /// Handles the response to a request of this broker, or its absence.
     fn on_rpc_result(&mut self, cx: &mut Ctx, result: RpcResult) {
         match result.request.purpose {
-            RpcPurpose::Quorum => self.quorum.on_result(cx, &mut self.rpc, result),
+            RpcPurpose::Quorum => self.quorum.on_rpc_result(cx, &mut self.rpc, result),
             RpcPurpose::Lifecycle => self.lifecycle.on_response(cx, &self.config, result.outcome.ok()),
-            RpcPurpose::ProducerIds => self.on_producer_ids(cx, result.outcome.ok()),
+            RpcPurpose::ProducerIds => self.on_producer_id_block(cx, result.outcome.ok()),
             RpcPurpose::Forward(token) => self.on_forward_result(cx, token, result.outcome),
             RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
             RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
@@ -532,35 +534,35 @@ impl Broker {
     /// Ends each step: applies committed metadata, starts or stops the controller, and sends responses that are ready
     /// and new requests.
     fn finish_step(&mut self, cx: &mut Ctx) {
-        if !self.apply_committed(cx) {
+        if !self.apply_committed_metadata(cx) {
             // The process ends with this step, and must not continue with unreadable metadata.
             return;
         }
         self.update_controller(cx);
-        if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_current() {
+        if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_metadata_current() {
             self.with_replicas(cx, |replicas, cx, rpc, env| replicas.check_metadata(cx, rpc, env));
         }
-        self.send_own_requests(cx);
+        self.send_controller_requests(cx);
         self.flush_coordinators(cx);
         if self.replicas.damages.take_new_damage() {
             self.lifecycle.heartbeat_now(cx.now);
-            self.send_own_requests(cx);
+            self.send_controller_requests(cx);
         }
         if self.lifecycle.may_stop() && !self.is_stopped {
             self.is_stopped = true;
             self.replicas.on_shutdown(cx);
             self.quorum.snapshot_for_shutdown(cx, &self.image);
             self.quorum.resign(cx, &mut self.rpc);
-            cx.push(Effect::ShutdownComplete);
+            cx.push_effect(Effect::ShutdownComplete);
         }
     }
 
     /// Applies committed metadata. False if it cannot be read.
-    fn apply_committed(&mut self, cx: &mut Ctx) -> bool {
+    fn apply_committed_metadata(&mut self, cx: &mut Ctx) -> bool {
         self.apply_more_at = None;
         let committed = match self.quorum.take_committed(cx.log(), self.config.cluster.partitions_per_step) {
             Ok(committed) => committed,
-            Err(error) if self.quorum.on_damaged(cx, &error) => Vec::new(),
+            Err(error) if self.quorum.on_log_damaged(cx, &error) => Vec::new(),
             Err(error) => {
                 cx.emit(EventKind::StorageFailed { reason: error.to_string() });
                 return false;
@@ -609,7 +611,7 @@ impl Broker {
                     shard.remove_deleted_topics(cx, context, &deleted)
                 });
             });
-            self.with_share_states(cx, |states, cx, context| {
+            self.with_share_coordinators(cx, |states, cx, context| {
                 states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
             });
         }
@@ -628,8 +630,8 @@ impl Broker {
             let image = MetadataImage::clone(&self.image);
             let mut active = ActiveController::activate(cx, &mut self.quorum, image, &self.config.cluster);
             if self.quorum.take_led_with_loss() {
-                let unknown = self.replicas.logs_unknown_to(&self.image);
-                active.restore(cx, &mut self.quorum, &self.config, &unknown);
+                let unknown = self.replicas.orphan_logs(&self.image);
+                active.restore_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
             }
             self.controller = Some(active);
             self.lifecycle.retry_now_if_waiting(cx.now);
@@ -649,7 +651,7 @@ impl Broker {
     }
 
     /// Sends the controller's response to the origin of the request.
-    pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyResponse) {
+    pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
         match (ready.origin, ready.reply) {
             (RequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
                 Rpc::respond(cx, broker, correlation_id, response);
@@ -671,7 +673,9 @@ impl Broker {
             (RequestOrigin::Lifecycle, reply) => {
                 self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerReply::into_peer));
             }
-            (RequestOrigin::ProducerIds, reply) => self.on_producer_ids(cx, reply.and_then(ControllerReply::into_peer)),
+            (RequestOrigin::ProducerIds, reply) => {
+                self.on_producer_id_block(cx, reply.and_then(ControllerReply::into_peer))
+            }
             (RequestOrigin::AlterPartition, reply) => {
                 let ready = reply.and_then(ControllerReply::into_peer);
                 self.with_replicas(cx, |replicas, cx, rpc, env| {
@@ -684,7 +688,7 @@ impl Broker {
     }
 
     /// Sends this broker's own requests to the controller: registration and heartbeats, ISR changes, producer ids.
-    fn send_own_requests(&mut self, cx: &mut Ctx) {
+    fn send_controller_requests(&mut self, cx: &mut Ctx) {
         let controller = self.controller_id();
         if controller != self.last_controller {
             self.cancel_controller_requests(cx);
@@ -699,13 +703,13 @@ impl Broker {
             && self.producer_ids.poll_block_request(cx.now)
         {
             let allocate = AllocateProducerIdsRequest { broker: self.config.broker, broker_epoch };
-            let request = BrokerRequest::AllocateProducerIds(allocate);
+            let request = ControllerRequest::AllocateProducerIds(allocate);
             self.send_to_controller(cx, controller, RpcPurpose::ProducerIds, RequestOrigin::ProducerIds, request);
         }
         if self.controller.is_some()
             && let Some(alter) = self.replicas.take_local_alter_partition()
         {
-            let request = BrokerRequest::AlterPartition(alter);
+            let request = ControllerRequest::AlterPartition(alter);
             self.send_to_local_controller(cx, RequestOrigin::AlterPartition, &request);
         }
     }
@@ -728,11 +732,11 @@ impl Broker {
         controller: BrokerId,
         purpose: RpcPurpose,
         origin: RequestOrigin,
-        request: BrokerRequest,
+        request: ControllerRequest,
     ) {
         if controller == self.config.broker {
             self.send_to_local_controller(cx, origin, &request);
-            // The controller answers heartbeats of its own broker at once.
+            // The controller responds to heartbeats of its own broker at once.
             let responses = match &mut self.controller {
                 Some(active) => active.take_committed(self.quorum.applied_end()),
                 None => Vec::new(),
@@ -749,7 +753,7 @@ impl Broker {
         }
     }
 
-    fn on_producer_ids(&mut self, cx: &mut Ctx, response: Option<PeerResponse>) {
+    fn on_producer_id_block(&mut self, cx: &mut Ctx, response: Option<PeerResponse>) {
         let response = match response {
             Some(PeerResponse::AllocateProducerIds(response)) => Some(response),
             _ => None,

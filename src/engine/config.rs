@@ -6,7 +6,7 @@
 use crate::access::acl::AccessConfig;
 use crate::access::delegation::DelegationTokenConfig;
 use crate::access::jwt::JwtValidator;
-use crate::access::random::RandomKey;
+use crate::access::random::SecureRandomKey;
 use crate::group::consumer::assignor::Assignor;
 use crate::mutant::Mutant;
 use crate::quota::rate::QuotaWindows;
@@ -36,7 +36,7 @@ impl Timing {
 
 /// The allowed changes of a group's protocol while it has members (KIP-848).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum MigrationPolicy {
+pub enum GroupMigrationPolicy {
     /// From classic to consumer groups and back.
     #[default]
     Bidirectional,
@@ -48,23 +48,23 @@ pub enum MigrationPolicy {
     Disabled,
 }
 
-impl MigrationPolicy {
+impl GroupMigrationPolicy {
     /// Kafka's names, in the order of the values.
     pub const NAMES: [&'static str; 4] = ["bidirectional", "upgrade", "downgrade", "disabled"];
 
     /// The policy with a name, in any case.
-    pub fn from_name(name: &str) -> Option<MigrationPolicy> {
+    pub fn from_name(name: &str) -> Option<GroupMigrationPolicy> {
         let all = [
-            MigrationPolicy::Bidirectional,
-            MigrationPolicy::Upgrade,
-            MigrationPolicy::Downgrade,
-            MigrationPolicy::Disabled,
+            GroupMigrationPolicy::Bidirectional,
+            GroupMigrationPolicy::Upgrade,
+            GroupMigrationPolicy::Downgrade,
+            GroupMigrationPolicy::Disabled,
         ];
         all.into_iter().find(|policy| policy.name().eq_ignore_ascii_case(name))
     }
 
     pub fn name(self) -> &'static str {
-        MigrationPolicy::NAMES[self as usize]
+        GroupMigrationPolicy::NAMES[self as usize]
     }
 }
 
@@ -87,7 +87,7 @@ pub struct ClientFacingConfig {
     pub jwt_validator: Option<Arc<JwtValidator>>,
     /// Makes nonces and the ids of delegation tokens unpredictable. Not in recordings.
     #[serde(skip)]
-    pub random_key: RandomKey,
+    pub random_key: SecureRandomKey,
 }
 
 impl Default for ClientFacingConfig {
@@ -99,7 +99,7 @@ impl Default for ClientFacingConfig {
             selects_by_rack: false,
             tokens: DelegationTokenConfig::default(),
             jwt_validator: None,
-            random_key: RandomKey::default(),
+            random_key: SecureRandomKey::default(),
         }
     }
 }
@@ -295,7 +295,7 @@ pub struct ClusterConfig {
     pub group_consumer_max_heartbeat_interval_ms: u64,
     pub group_consumer_max_session_timeout_ms: u64,
     pub group_consumer_max_size: usize,
-    pub group_consumer_migration_policy: MigrationPolicy,
+    pub group_consumer_migration_policy: GroupMigrationPolicy,
     pub group_consumer_min_heartbeat_interval_ms: u64,
     pub group_consumer_min_session_timeout_ms: u64,
     pub group_consumer_session_timeout_ms: u64,
@@ -388,7 +388,7 @@ impl ClusterConfig {
             group_consumer_max_heartbeat_interval_ms: 15_000,
             group_consumer_max_session_timeout_ms: 60_000,
             group_consumer_max_size: 2_147_483_647,
-            group_consumer_migration_policy: MigrationPolicy::Bidirectional,
+            group_consumer_migration_policy: GroupMigrationPolicy::Bidirectional,
             group_consumer_min_heartbeat_interval_ms: timing.pick(100, 5_000),
             group_consumer_min_session_timeout_ms: timing.pick(1_000, 45_000),
             group_consumer_session_timeout_ms: timing.pick(10_000, 45_000),

@@ -1,14 +1,14 @@
-//! The data that a broker's store has lost. When the store is opened, it writes a note for each loss, with a reserved
-//! name. The engine repairs the loss, and then removes the note.
+//! The data that a broker's store has lost. When the store is opened, it writes a marker for each loss, with a reserved
+//! name. The engine repairs the loss, and then removes the marker.
 //!
-//! Invariants: a note stays until its data was fetched from another replica, or until this broker leads with the rest
-//! because no other replica is left. Notes survive restarts, so a half-finished repair never counts as complete. A
-//! replica with a note counts as incomplete for ISR, eligible leaders and votes.
+//! Invariants: a marker stays until its data was fetched from another replica, or until this broker leads with the rest
+//! because no other replica is left. Markers survive restarts, so a half-finished repair never counts as complete. A
+//! replica with a marker counts as incomplete for ISR, eligible leaders and votes.
 //!
 //! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged when they are
-//! read ([`crate::io::ReadError`]).
+//! read ([`crate::io::LogReadError`]).
 
-use crate::io::{Ctx, LOSS_META_PREFIX, LogRead, StorageOp};
+use crate::io::{Ctx, LOSS_META_PREFIX, LogReader, StorageOp};
 use crate::observe::EventKind;
 use bytes::Bytes;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -20,7 +20,7 @@ const STORE_KEY: &str = "lost/everything";
 
 /// The missing part of a log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogLoss {
+pub struct LostLogRange {
     /// The first missing offset, which is the recovered log end offset.
     pub from: i64,
     /// The offset after the last known missing one; `None` if the log's former end is unknown.
@@ -34,26 +34,26 @@ pub struct LogLoss {
 
 /// All losses that a store has recorded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct StoreLosses {
+pub struct StoreDataLoss {
     /// By partition, with the metadata log. A log can be missing completely.
-    pub partitions: BTreeMap<PartitionId, LogLoss>,
+    pub partitions: BTreeMap<PartitionId, LostLogRange>,
     /// Why named values may be outdated (votes, high watermarks, epochs).
     pub values: Option<String>,
     /// Why nothing in the store could be read, not even the list of its content.
     pub everything: Option<String>,
 }
 
-impl StoreLosses {
+impl StoreDataLoss {
     /// Reads the loss markers of a store. An unreadable marker counts as a loss of unknown extent.
-    pub fn read(read: &dyn LogRead) -> StoreLosses {
-        let mut losses = StoreLosses::default();
+    pub fn read(read: &dyn LogReader) -> StoreDataLoss {
+        let mut losses = StoreDataLoss::default();
         for key in read.meta_keys(LOSS_META_PREFIX) {
             let value = read.meta(&key).unwrap_or_default();
             let text = || String::from_utf8_lossy(&value).into_owned();
             match (key.as_str(), parse_loss_key(&key)) {
                 (VALUES_KEY, _) => losses.values = Some(text()),
                 (_, Some(partition)) => {
-                    let loss = serde_json::from_slice(&value).unwrap_or_else(|_| LogLoss {
+                    let loss = serde_json::from_slice(&value).unwrap_or_else(|_| LostLogRange {
                         from: 0,
                         until: None,
                         is_certain: false,
@@ -69,7 +69,7 @@ impl StoreLosses {
 
     /// Whether nothing was lost.
     pub fn is_empty(&self) -> bool {
-        *self == StoreLosses::default()
+        *self == StoreDataLoss::default()
     }
 
     /// Emits the losses that concern the complete store.
@@ -128,16 +128,16 @@ mod tests {
 
     #[test]
     fn a_loss_marker_is_read_until_it_is_cleared() {
-        let loss = LogLoss { from: 7, until: Some(9), is_certain: true, reason: "a bad byte".to_owned() };
+        let loss = LostLogRange { from: 7, until: Some(9), is_certain: true, reason: "a bad byte".to_owned() };
         let orders = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 3);
-        let losses = StoreLosses {
+        let losses = StoreDataLoss {
             partitions: BTreeMap::from([(orders, loss.clone()), (PartitionId::METADATA, loss)]),
             values: Some("the same".to_owned()),
             everything: Some("no table".to_owned()),
         };
         let mut store = MemoryStore::new();
         losses.to_ops().into_iter().for_each(|op| store.write(op));
-        assert_eq!(StoreLosses::read(&store), losses);
+        assert_eq!(StoreDataLoss::read(&store), losses);
         for op in [
             clear_partition_loss(orders),
             clear_partition_loss(PartitionId::METADATA),
@@ -146,6 +146,6 @@ mod tests {
         ] {
             store.write(op);
         }
-        assert!(StoreLosses::read(&store).is_empty());
+        assert!(StoreDataLoss::read(&store).is_empty());
     }
 }

@@ -3,7 +3,7 @@
 //! Rules:
 //! 1. Effects run in the order in which they were pushed. [`Effect::Persist`] is pushed first when a step wrote
 //!    anything.
-//! 2. A write ([`Ctx::write`]) can be read at once through [`LogRead`], because it is in the tail. It is safe only when
+//! 2. A write ([`Ctx::write`]) can be read at once through [`LogReader`], because it is in the tail. It is safe only when
 //!    [`Input::Persisted`] has arrived with the sequence number that [`Ctx::persist_seq`] returned. Sequence numbers
 //!    arrive in order: `Persisted { seq }` covers every smaller one.
 //! 3. The high watermark, the position of a replica's Fetch and every response that guarantees something use persisted
@@ -16,7 +16,7 @@
 
 use crate::access::jwt::JwtValidator;
 use crate::mutant::Mutant;
-use crate::observe::{Event, EventId, EventKind};
+use crate::observe::{BrokerEvent, EventId, EventKind};
 use crate::prng::Prng;
 use crate::time::{Instant, WallTime};
 pub use crate::time::{StaticStr, Wake, deserialize_static_str};
@@ -24,7 +24,7 @@ use bytes::Bytes;
 use core::net::IpAddr;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
-use kafkarium_protocol::ids::{BrokerId, ConnectionId, LogDir, LogId, PartitionId};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, LogDirNumber, LogId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
 use kafkarium_protocol::sasl::SaslMechanism;
 use std::ops::{ControlFlow, Range};
@@ -44,7 +44,7 @@ pub enum Input {
     Request { token: RequestToken, connection: ConnectionId, header: RequestHeader, request: Request },
     /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
     /// are `User:ANONYMOUS`, and need no login.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<ConnectionInfo> },
+    ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnection> },
     /// A client's connection is closed: its waiting requests are dropped.
     ConnectionClosed(ConnectionId),
     /// The host has fetched the identity provider's keys again. They replace the previous ones.
@@ -58,7 +58,7 @@ pub enum Input {
         /// The sequence number of an [`Effect::Persist`].
         seq: u64,
     },
-    /// The store's tail was full ([`LogRead::has_capacity`] was false), and has capacity again.
+    /// The store's tail was full ([`LogReader::has_capacity`] was false), and has capacity again.
     StoreHasCapacity,
     /// Starts a controlled shutdown: the broker hands over its leaderships, then emits [`Effect::ShutdownComplete`].
     ControlledShutdown,
@@ -90,7 +90,7 @@ pub enum Effect {
         milliseconds: u64,
     },
     /// Report an event.
-    Emit(Event),
+    Emit(BrokerEvent),
     /// The controlled shutdown is complete: the host may mark the store as clean and drop the broker.
     ShutdownComplete,
 }
@@ -174,7 +174,7 @@ impl StorageOp {
     }
 
     /// The log directory that it changes; `None` for loss markers, which every directory has.
-    pub fn dir(&self) -> Option<LogDir> {
+    pub fn dir(&self) -> Option<LogDirNumber> {
         match self {
             StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => dir_of_meta_key(key),
             _ => self.log().map(LogId::dir),
@@ -188,27 +188,29 @@ pub const DIR_META_PREFIX: &str = "log-dir/";
 pub const LOSS_META_PREFIX: &str = "lost/";
 
 /// The full name of a directory's own value. The first directory has the name alone.
-pub fn dir_meta_key(dir: LogDir, name: &str) -> String {
-    if dir == LogDir::FIRST { name.to_owned() } else { format!("{DIR_META_PREFIX}{}/{name}", dir.0) }
+pub fn dir_meta_key(dir: LogDirNumber, name: &str) -> String {
+    if dir == LogDirNumber::FIRST { name.to_owned() } else { format!("{DIR_META_PREFIX}{}/{name}", dir.0) }
 }
 
 /// The log directory that has a named value; `None` for loss markers: each is written before its log changes,
 /// wherever that is.
-pub fn dir_of_meta_key(key: &str) -> Option<LogDir> {
+pub fn dir_of_meta_key(key: &str) -> Option<LogDirNumber> {
     if key.starts_with(LOSS_META_PREFIX) {
         return None;
     }
     let numbered = |prefix| key.strip_prefix(prefix).and_then(|rest: &str| rest.split_once('/')?.0.parse().ok());
     let of_log = numbered("log/").map(|log| LogId(log).dir());
     let own = || {
-        numbered(DIR_META_PREFIX).and_then(|number| u8::try_from(number).ok()).filter(|n| (1..=LogDir::MAX).contains(n))
+        numbered(DIR_META_PREFIX)
+            .and_then(|number| u8::try_from(number).ok())
+            .filter(|n| (1..=LogDirNumber::MAX).contains(n))
     };
-    Some(of_log.or_else(|| own().map(LogDir)).unwrap_or(LogDir::FIRST))
+    Some(of_log.or_else(|| own().map(LogDirNumber)).unwrap_or(LogDirNumber::FIRST))
 }
 
 /// The store's information about a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogInfo {
+pub struct StoreLogSummary {
     pub log: LogId,
     /// The partition of the log.
     pub partition: PartitionId,
@@ -223,7 +225,7 @@ pub struct LogInfo {
 /// A failed read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot read log {}: {reason}", log.0)]
-pub struct ReadError {
+pub struct LogReadError {
     pub log: LogId,
     /// The error of the store.
     pub reason: String,
@@ -232,28 +234,28 @@ pub struct ReadError {
     pub damaged: Option<Range<i64>>,
 }
 
-impl ReadError {
+impl LogReadError {
     /// The error if the disk fails, or its content is not understood.
-    pub fn disk_failure(log: LogId, reason: impl Into<String>) -> ReadError {
-        ReadError { log, reason: reason.into(), damaged: None }
+    pub fn disk_failure(log: LogId, reason: impl Into<String>) -> LogReadError {
+        LogReadError { log, reason: reason.into(), damaged: None }
     }
 }
 
 /// Synchronous reads of a broker's store. They return every write at once, persisted or not.
-pub trait LogRead {
+pub trait LogReader {
     /// All logs, by id.
-    fn logs(&self) -> Vec<LogInfo>;
+    fn logs(&self) -> Vec<StoreLogSummary>;
     /// Reads batches in order, beginning with the one that contains `from` (or the next one). The first is returned
     /// whatever its size; more follow up to `max_bytes` in total, or up to a damaged range. Only a read that starts in
     /// that fails. Empty from the log end offset on.
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError>;
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError>;
     /// Visits the headers of all batches, beginning with the one that contains `from`, until the visitor breaks.
     fn scan(
         &self,
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError>;
+    ) -> Result<(), LogReadError>;
     fn meta(&self, key: &str) -> Option<Bytes>;
     /// The names with a prefix, in order.
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
@@ -269,7 +271,7 @@ pub trait LogRead {
 }
 
 /// A writable store. Only [`Ctx`] writes.
-pub trait LogStore: LogRead {
+pub trait LogStore: LogReader {
     /// Applies a change to the tail, where it can be read at once. The next [`Effect::Persist`] persists it.
     fn write(&mut self, op: StorageOp);
 }
@@ -290,16 +292,16 @@ pub struct Ctx<'a> {
     pub(crate) mutant: Option<Mutant>,
     store: &'a mut dyn LogStore,
     out: &'a mut Vec<Effect>,
-    seqs: &'a mut SequenceCounters,
+    seqs: &'a mut BrokerSeqCounters,
     has_written: bool,
     sync: bool,
     /// Failed reads of damaged logs in this step, which the broker handles at its end.
-    damage: Vec<ReadError>,
+    damage: Vec<LogReadError>,
 }
 
 /// The counters of a broker's writes and events. The host keeps them outside the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SequenceCounters {
+pub struct BrokerSeqCounters {
     /// The sequence number of the last [`Effect::Persist`].
     pub persist: u64,
     /// The sequence number of the last event.
@@ -315,7 +317,7 @@ impl<'a> Ctx<'a> {
         cause: Option<EventId>,
         rng: &'a mut Prng,
         store: &'a mut dyn LogStore,
-        seqs: &'a mut SequenceCounters,
+        seqs: &'a mut BrokerSeqCounters,
         out: &'a mut Vec<Effect>,
     ) -> Ctx<'a> {
         Ctx {
@@ -339,17 +341,17 @@ impl<'a> Ctx<'a> {
         self.mutant == Some(mutant)
     }
 
-    pub fn log(&self) -> &dyn LogRead {
+    pub fn log(&self) -> &dyn LogReader {
         self.store
     }
 
     /// Records a read that failed because its log is damaged.
-    pub(crate) fn record_damage(&mut self, error: ReadError) {
+    pub(crate) fn record_damage(&mut self, error: LogReadError) {
         self.damage.push(error);
     }
 
     /// The failed reads of damaged logs since the last call.
-    pub(crate) fn take_damage(&mut self) -> Vec<ReadError> {
+    pub(crate) fn take_damage(&mut self) -> Vec<LogReadError> {
         std::mem::take(&mut self.damage)
     }
 
@@ -381,7 +383,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Pushes any other effect.
-    pub fn push(&mut self, effect: Effect) {
+    pub fn push_effect(&mut self, effect: Effect) {
         self.out.push(effect);
     }
 
@@ -396,7 +398,7 @@ impl<'a> Ctx<'a> {
         self.seqs.event += 1;
         let id = EventId { broker: self.broker, seq: self.seqs.event };
         let is_state_change = kind.is_state_change();
-        self.out.push(Effect::Emit(Event { id, cause: self.cause, at: self.now, kind }));
+        self.out.push(Effect::Emit(BrokerEvent { id, cause: self.cause, at: self.now, kind }));
         if is_state_change {
             self.cause = Some(id);
         }
@@ -413,7 +415,7 @@ impl<'a> Ctx<'a> {
 
 /// The listener, address and certificate of a new connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConnectionInfo {
+pub struct SecuredConnection {
     /// The name of the listener in `listeners`, such as `EXTERNAL`.
     pub listener: String,
     /// The client's address.

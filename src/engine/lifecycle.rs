@@ -5,11 +5,11 @@
 //! ISR and ELR (KIP-966).
 
 use crate::config::BrokerConfig;
-use crate::controller::BrokerRequest;
-use crate::data_loss::StoreLosses;
+use crate::controller::ControllerRequest;
+use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, StorageOp, Wake};
 use crate::observe::EventKind;
-use crate::replica::damaged::DamageTracker;
+use crate::replica::damaged::DamagedReplicaTracker;
 use crate::time::Instant;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -40,7 +40,7 @@ pub struct BrokerLifecycle {
 
 impl BrokerLifecycle {
     /// The state at the broker's start.
-    pub fn recover(cx: &mut Ctx, losses: &StoreLosses) -> BrokerLifecycle {
+    pub fn recover(cx: &mut Ctx, losses: &StoreDataLoss) -> BrokerLifecycle {
         let stored =
             cx.log().meta(EPOCH_KEY).and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
         // If named values may be outdated, there is no proof of a clean shutdown.
@@ -113,15 +113,15 @@ impl BrokerLifecycle {
         now: Instant,
         config: &BrokerConfig,
         applied_end: i64,
-        damages: &DamageTracker,
-    ) -> Option<BrokerRequest> {
+        damages: &DamagedReplicaTracker,
+    ) -> Option<ControllerRequest> {
         if self.in_flight || now < self.next_attempt || self.may_stop {
             return None;
         }
         self.in_flight = true;
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
         Some(match self.registration {
-            RegistrationState::Unregistered => BrokerRequest::Register(RegisterBrokerRequest {
+            RegistrationState::Unregistered => ControllerRequest::Register(RegisterBrokerRequest {
                 broker: config.broker,
                 incarnation: config.incarnation,
                 directory: config.directory,
@@ -132,7 +132,7 @@ impl BrokerLifecycle {
                 is_controller: config.initial_voters.contains_key(&config.broker),
                 damage: damages.all(),
             }),
-            RegistrationState::Registered { broker_epoch } => BrokerRequest::Heartbeat(BrokerHeartbeatRequest {
+            RegistrationState::Registered { broker_epoch } => ControllerRequest::Heartbeat(BrokerHeartbeatRequest {
                 broker: config.broker,
                 broker_epoch,
                 current_metadata_offset: applied_end - 1,
@@ -199,17 +199,17 @@ impl BrokerLifecycle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Harness;
+    use crate::testing::StepHarness;
 
     #[test]
     fn a_clean_shutdown_before_registration_does_not_hide_an_earlier_crash() {
-        let mut broker = Harness::new(1);
+        let mut broker = StepHarness::new(1);
         let value = Bytes::copy_from_slice(&7i64.to_be_bytes());
         broker.step(|cx| cx.write(StorageOp::PutMeta { key: EPOCH_KEY.to_owned(), value }));
         let previous_epochs = [true, false, true].map(|was_clean| {
             broker.store.unclean = !was_clean;
             broker.step(|cx| {
-                let losses = StoreLosses::read(cx.log());
+                let losses = StoreDataLoss::read(cx.log());
                 BrokerLifecycle::recover(cx, &losses).previous_broker_epoch
             })
         });

@@ -10,7 +10,7 @@
 
 /// A planted bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[expect(missing_docs, reason = "each value's story is in the table below")]
+#[expect(missing_docs, reason = "each value is described in the table below")]
 pub enum Mutant {
     TruncateToHighWatermark,
     NoEpochComparison,
@@ -107,7 +107,7 @@ impl Mutant {
     }
 
     pub fn info(self) -> &'static MutantInfo {
-        MUTANTS.iter().find(|info| info.mutant == self).expect("every mutant has a story")
+        MUTANTS.iter().find(|info| info.mutant == self).expect("every mutant has a description")
     }
 
     pub fn name(self) -> &'static str {

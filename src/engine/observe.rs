@@ -7,7 +7,7 @@ use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
 use crate::log::{CleanerStats, ProducerSummary};
-use crate::quota::limit::{QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::time::{Instant, Wake};
 use crate::txn::snapshot::TransactionSnapshot;
@@ -21,7 +21,7 @@ pub use kafkarium_protocol::peer::EventId;
 
 /// An event on a broker.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Event {
+pub struct BrokerEvent {
     pub id: EventId,
     /// The event that caused it, if known.
     pub cause: Option<EventId>,
@@ -143,7 +143,7 @@ pub enum EventKind {
     /// An event of a transaction, or of its coordinator on this broker.
     Transaction(TransactionEvent),
     /// A client has exceeded a quota and is throttled, for the first time after a while.
-    ClientThrottled { user: String, client_id: String, quota: QuotaKey, limit: QuotaLimit, throttle_ms: u64 },
+    ClientThrottled { user: String, client_id: String, quota: QuotaType, limit: QuotaLimit, throttle_ms: u64 },
     /// A login was refused. It has the user only if the cluster or a verified token knows that name.
     AuthenticationFailed { host: String, mechanism: Option<SaslMechanism>, user: Option<String>, error: LoginError },
     /// A request was refused because the client lacks a right: an ACL denies it, or none allows it.
@@ -222,14 +222,14 @@ pub struct SnapshotScope {
     /// The requested partitions; `None` for all.
     pub partitions: Option<Vec<PartitionId>>,
     /// The log whose content is requested.
-    pub log_range: Option<LogRange>,
+    pub log_range: Option<PartitionOffsetRange>,
     /// The requested groups, by name; `None` for all, and for all transactional ids.
     pub groups: Option<Vec<Arc<str>>>,
 }
 
 /// A requested range of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogRange {
+pub struct PartitionOffsetRange {
     pub partition: PartitionId,
     /// The first offset.
     pub from: i64,
@@ -317,7 +317,7 @@ pub struct QuorumSnapshot {
     pub timer: Option<Wake>,
     /// The latest records that it knows, in order: as the leader all, otherwise the committed ones.
     #[serde(skip)]
-    pub recent_records: Vec<RecentRecord>,
+    pub recent_records: Vec<MetadataLogEntry>,
     /// As the leader: the fetch offset of each voter and observer, and the time of its last fetch.
     pub followers: Vec<(BrokerId, i64, Instant)>,
 }
@@ -379,7 +379,7 @@ pub struct LogDetail {
 
 /// A log that a broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderLog {
+pub struct LeaderLogRef {
     pub log: LogId,
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
@@ -497,7 +497,7 @@ pub enum PendingQuorumRequest {
 
 /// A record of the metadata log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecentRecord {
+pub struct MetadataLogEntry {
     pub offset: i64,
     /// The epoch of the leader that wrote it.
     pub epoch: i32,

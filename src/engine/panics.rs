@@ -15,7 +15,7 @@ pub fn is_expected() -> bool {
     DEPTH.get() > 0
 }
 
-/// From now on a panic that is expected says nothing on standard error: whoever catches it tells what it means.
+/// Installs a panic hook that prints nothing for expected panics, because the caller that catches them reports them.
 pub fn silence_expected() {
     static SILENCED: Once = Once::new();
     SILENCED.call_once(|| {
@@ -28,13 +28,13 @@ pub fn silence_expected() {
     });
 }
 
-/// What came of it.
+/// Runs a closure and catches its panic, which counts as expected.
 ///
 /// # Errors
-/// What it panicked with.
-pub fn caught<T>(act: impl FnOnce() -> T) -> Result<T, Box<dyn Any + Send>> {
+/// The panic's payload.
+pub fn catch_expected<T>(action: impl FnOnce() -> T) -> Result<T, Box<dyn Any + Send>> {
     DEPTH.set(DEPTH.get() + 1);
-    let outcome = catch_unwind(AssertUnwindSafe(act));
+    let outcome = catch_unwind(AssertUnwindSafe(action));
     DEPTH.set(DEPTH.get() - 1);
     outcome
 }
@@ -44,9 +44,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_expected_only_while_somebody_waits_for_it() {
-        assert_eq!(caught(is_expected).ok(), Some(true));
-        assert!(caught(|| panic!("an assertion")).is_err());
+    fn a_panic_is_expected_only_inside_catch_expected() {
+        assert_eq!(catch_expected(is_expected).ok(), Some(true));
+        assert!(catch_expected(|| panic!("an assertion")).is_err());
         assert!(!is_expected());
     }
 }

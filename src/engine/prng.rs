@@ -45,7 +45,7 @@ impl Prng {
     ///
     /// # Panics
     /// If `bound` is zero.
-    pub fn below(&mut self, bound: u64) -> u64 {
+    pub fn next_below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "a range must not be empty");
         let wide = u128::from(self.next_u64()) * u128::from(bound);
         u64::try_from(wide >> 64).expect("the upper half of 128 bits")
@@ -55,27 +55,27 @@ impl Prng {
     pub fn range(&mut self, low: u64, high: u64) -> u64 {
         assert!(low <= high, "a range must not be empty");
         match (high - low).checked_add(1) {
-            Some(width) => low + self.below(width),
+            Some(width) => low + self.next_below(width),
             None => self.next_u64(),
         }
     }
 
     /// True `numerator` times in `denominator`.
     pub fn chance(&mut self, numerator: u64, denominator: u64) -> bool {
-        self.below(denominator) < numerator
+        self.next_below(denominator) < numerator
     }
 
     /// A random element of a slice; `None` if it is empty.
-    pub fn pick<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
+    pub fn choose<'a, T>(&mut self, from: &'a [T]) -> Option<&'a T> {
         let length = u64::try_from(from.len()).expect("a length fits 64 bits");
-        (length > 0).then(|| &from[usize::try_from(self.below(length)).expect("an index")])
+        (length > 0).then(|| &from[usize::try_from(self.next_below(length)).expect("an index")])
     }
 
     /// Brings a slice into a random order.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for i in (1..items.len()).rev() {
             let bound = u64::try_from(i + 1).expect("a length fits 64 bits");
-            items.swap(i, usize::try_from(self.below(bound)).expect("an index"));
+            items.swap(i, usize::try_from(self.next_below(bound)).expect("an index"));
         }
     }
 

@@ -40,17 +40,17 @@ impl ProducerIdManager {
 
     /// Whether to send a request to the controller now; then it counts as sent.
     pub fn poll_block_request(&mut self, now: Instant) -> bool {
-        let should_send = self.is_needed() && !self.in_flight && now >= self.not_before;
+        let should_send = self.needs_block() && !self.in_flight && now >= self.not_before;
         self.in_flight |= should_send;
         should_send
     }
 
     /// The time of the next attempt after a failure.
     pub fn next_attempt(&self) -> Option<Instant> {
-        (self.is_needed() && !self.in_flight).then_some(self.not_before)
+        (self.needs_block() && !self.in_flight).then_some(self.not_before)
     }
 
-    fn is_needed(&self) -> bool {
+    fn needs_block(&self) -> bool {
         self.is_block_requested || !self.waiting.is_empty()
     }
 

@@ -4,7 +4,7 @@
 use crate::io::{Ctx, RequestToken, Wake};
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The part of the broker that gets the response.
@@ -81,19 +81,19 @@ impl Rpc {
         request: PeerRequest,
         timeout_ms: u64,
     ) -> u64 {
-        assert!(to != cx.broker, "a broker asks itself without a message");
+        assert!(to != cx.broker, "a broker sends no request to itself");
         self.last_id += 1;
         let id = self.last_id;
         let deadline = cx.now.plus_millis(timeout_ms);
         self.in_flight.insert(id, InFlightRpc { id, to, purpose, deadline });
         self.deadlines.insert((deadline, id));
-        cx.send(to, PeerMessage { correlation_id: id, cause: None, body: PeerBody::Request(request) });
+        cx.send(to, PeerMessage { correlation_id: id, cause: None, body: PeerMessageBody::Request(request) });
         id
     }
 
     /// Responds to another broker's request.
     pub fn respond(cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
-        cx.send(to, PeerMessage { correlation_id, cause: None, body: PeerBody::Response(response) });
+        cx.send(to, PeerMessage { correlation_id, cause: None, body: PeerMessageBody::Response(response) });
     }
 
     /// The request for a response, if it is still in flight.
@@ -114,7 +114,7 @@ impl Rpc {
                 break;
             }
             self.deadlines.pop_first();
-            let request = self.in_flight.remove(&id).expect("a deadline belongs to a request under way");
+            let request = self.in_flight.remove(&id).expect("a deadline belongs to a request in flight");
             expired.push(RpcResult { request, outcome: Err(RpcFailure::TimedOut) });
         }
         expired

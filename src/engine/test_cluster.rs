@@ -7,18 +7,18 @@
 
 use crate::broker::Broker;
 use crate::config::{BrokerConfig, ClusterConfig, Timing};
-use crate::io::{Effect, Input, LogRead, RequestToken, Wake};
-use crate::observe::{Event, EventKind};
+use crate::io::{Effect, Input, LogReader, RequestToken, Wake};
+use crate::observe::{BrokerEvent, EventKind};
 use crate::prng::Prng;
 use crate::quorum::VoterSet;
 use crate::rpc::{Rpc, RpcResult};
-use crate::testing::{Harness, MemoryStore, START_WALL_MS};
+use crate::testing::{MemoryStore, START_WALL_MS, StepHarness};
 use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, LogId};
 use kafkarium_protocol::messages::text;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use uuid::Uuid;
 
@@ -41,7 +41,7 @@ macro_rules! call {
 /// The code under test, and the state that the tests of one area add to the cluster.
 pub trait Fixture: Default {
     /// The state of a running broker.
-    type Process;
+    type QuorumProcess;
     /// Whether each response is encoded in its version, and decoded again.
     const ENCODES_RESPONSES: bool = false;
 
@@ -51,7 +51,7 @@ pub trait Fixture: Default {
     /// Passes an input to a running broker.
     fn on_input(cluster: &mut TestCluster<Self>, id: BrokerId, input: Input);
 
-    fn next_wake(process: &Self::Process) -> Option<Wake>;
+    fn next_wake(process: &Self::QuorumProcess) -> Option<Wake>;
 
     /// Receives each message before its receiver does. Returns it, unless the fixture consumes it.
     fn intercept(_: &mut TestCluster<Self>, envelope: Envelope) -> Option<Envelope> {
@@ -68,7 +68,7 @@ pub trait BrokerFixture: Default {
 }
 
 impl<F: BrokerFixture> Fixture for F {
-    type Process = Broker;
+    type QuorumProcess = Broker;
     const ENCODES_RESPONSES: bool = true;
 
     fn start(cluster: &mut TestCluster<F>, id: BrokerId) {
@@ -80,7 +80,7 @@ impl<F: BrokerFixture> Fixture for F {
     }
 
     fn on_input(cluster: &mut TestCluster<F>, id: BrokerId, input: Input) {
-        cluster.with_node(id, |Node { harness, process, .. }, _, _| {
+        cluster.with_node(id, |BrokerNode { harness, process, .. }, _, _| {
             harness.with_ctx(|cx| process.as_mut().expect("it runs").step(cx, input));
         });
     }
@@ -116,25 +116,25 @@ pub type Envelope = (BrokerId, BrokerId, PeerMessage);
 
 /// A broker and its disk.
 #[derive(Clone)]
-pub struct Node<P> {
-    pub harness: Harness,
+pub struct BrokerNode<P> {
+    pub harness: StepHarness,
     /// `None` after a crash; the store stays.
     pub process: Option<P>,
     pub directory: DirectoryId,
     /// Rises with each start and each loss of data, so that earlier writes do not complete.
     incarnation: u64,
     /// Writes that are not reported as safe yet.
-    unpersisted_writes: VecDeque<PendingWrite>,
+    unpersisted_writes: VecDeque<UncommittedWrite>,
     /// The number of the store's operations that were reported as safe.
     pub persisted_ops: usize,
     /// The number of operations up to the last completed sync, and the end of the metadata log then.
     pub synced_ops: usize,
     pub synced_end: i64,
-    pub events: Vec<Event>,
+    pub events: Vec<BrokerEvent>,
 }
 
 #[derive(Clone)]
-struct PendingWrite {
+struct UncommittedWrite {
     incarnation: u64,
     seq: u64,
     /// The number of the store's operations.
@@ -157,7 +157,7 @@ pub struct Latency {
 #[derive(Clone)]
 enum Delayed {
     Message(Box<Envelope>),
-    Write(BrokerId, PendingWrite),
+    Write(BrokerId, UncommittedWrite),
 }
 
 /// Brokers, with their stores and the messages between them.
@@ -165,7 +165,7 @@ enum Delayed {
 pub struct TestCluster<F: Fixture> {
     pub fixture: F,
     pub config: ClusterConfig,
-    pub nodes: BTreeMap<BrokerId, Node<F::Process>>,
+    pub nodes: BTreeMap<BrokerId, BrokerNode<F::QuorumProcess>>,
     initial_voters: VoterSet,
     pub now: Instant,
     /// The number of timers and delayed events so far.
@@ -203,7 +203,10 @@ pub fn rpc_results(rpc: &mut Rpc, now: Instant, input: &Input) -> Vec<RpcResult>
     match input {
         Input::Wake => rpc.expire(now),
         Input::LinkDown { peer } => rpc.fail_peer(*peer),
-        Input::Peer { from, message: PeerMessage { correlation_id, body: PeerBody::Response(response), .. } } => {
+        Input::Peer {
+            from,
+            message: PeerMessage { correlation_id, body: PeerMessageBody::Response(response), .. },
+        } => {
             let request = rpc.take_request(*from, *correlation_id);
             request.map(|request| RpcResult { request, outcome: Ok(response.clone()) }).into_iter().collect()
         }
@@ -214,8 +217,8 @@ pub fn rpc_results(rpc: &mut Rpc, now: Instant, input: &Input) -> Vec<RpcResult>
 impl<F: Fixture> TestCluster<F> {
     /// This many voters and observers, none of them running.
     pub fn stopped(voters: i32, observers: i32) -> Self {
-        let node = |id: BrokerId| Node {
-            harness: Harness::new(id.0),
+        let node = |id: BrokerId| BrokerNode {
+            harness: StepHarness::new(id.0),
             process: None,
             directory: directory(id, 0),
             incarnation: 0,
@@ -257,15 +260,15 @@ impl<F: Fixture> TestCluster<F> {
         self.nodes.get(&id.id()).is_some_and(|node| node.process.is_some())
     }
 
-    pub fn node(&mut self, id: impl NodeId) -> &mut Node<F::Process> {
+    pub fn node(&mut self, id: impl NodeId) -> &mut BrokerNode<F::QuorumProcess> {
         self.nodes.get_mut(&id.id()).expect("a broker of this cluster")
     }
 
-    pub fn process(&self, id: impl NodeId) -> &F::Process {
+    pub fn process(&self, id: impl NodeId) -> &F::QuorumProcess {
         self.nodes[&id.id()].process.as_ref().expect("it runs")
     }
 
-    pub fn process_mut(&mut self, id: impl NodeId) -> &mut F::Process {
+    pub fn process_mut(&mut self, id: impl NodeId) -> &mut F::QuorumProcess {
         self.node(id).process.as_mut().expect("it runs")
     }
 
@@ -328,7 +331,7 @@ impl<F: Fixture> TestCluster<F> {
         let node = self.node(id);
         node.process = None;
         node.incarnation += 1;
-        node.harness.store = MemoryStore::replayed(&node.harness.store.ops()[..ops]);
+        node.harness.store = MemoryStore::from_ops(&node.harness.store.ops()[..ops]);
     }
 
     /// Replaces a stopped broker's disk.
@@ -368,7 +371,7 @@ impl<F: Fixture> TestCluster<F> {
     pub fn with_node<T>(
         &mut self,
         id: BrokerId,
-        run: impl FnOnce(&mut Node<F::Process>, &mut F, &ClusterConfig) -> T,
+        run: impl FnOnce(&mut BrokerNode<F::QuorumProcess>, &mut F, &ClusterConfig) -> T,
     ) -> T {
         let node = self.nodes.get_mut(&id).expect("a broker of this cluster");
         node.harness.now = self.now;
@@ -384,7 +387,7 @@ impl<F: Fixture> TestCluster<F> {
         match effect {
             Effect::Persist { seq, sync } => self.enqueue_write(id, seq, sync),
             Effect::Send { to, message } => match message.body {
-                PeerBody::Response(response) if message.correlation_id == TEST_CORRELATION_ID => {
+                PeerMessageBody::Response(response) if message.correlation_id == TEST_CORRELATION_ID => {
                     self.peer_response = Some(response);
                 }
                 _ => self.enqueue_message(id, to, message),
@@ -395,7 +398,7 @@ impl<F: Fixture> TestCluster<F> {
                     let frame = encode_response(header, &response).expect("encodes").to_bytes();
                     (_, response) = decode_response(header.api, header.version, frame.slice(4..)).expect("readable");
                 }
-                assert!(self.responses.insert(token.0, response).is_none(), "a request is answered once");
+                assert!(self.responses.insert(token.0, response).is_none(), "a request gets one response");
             }
             Effect::NoResponse { token } => self.done_without_response.extend([token.0]),
             Effect::CloseConnection(connection) => self.closed.push(connection),
@@ -407,8 +410,8 @@ impl<F: Fixture> TestCluster<F> {
 
     fn enqueue_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let Some(latency) = &mut self.latency else { return self.messages.push_back((from, to, message)) };
-        let delay_us = latency.rng.below(latency.delay_us.max(1));
-        if latency.rng.below(100) >= latency.loss_percent && !self.cut_links.contains(&(from, to)) {
+        let delay_us = latency.rng.next_below(latency.delay_us.max(1));
+        if latency.rng.next_below(100) >= latency.loss_percent && !self.cut_links.contains(&(from, to)) {
             self.delay(delay_us, self.now, Delayed::Message(Box::new((from, to, message))));
         }
     }
@@ -418,9 +421,9 @@ impl<F: Fixture> TestCluster<F> {
         let store = &node.harness.store;
         let end = || store.logs().iter().find(|info| info.log == LogId::METADATA).map_or(0, |info| info.end_offset);
         let (incarnation, ops) = (node.incarnation, store.ops().len());
-        let write = PendingWrite { incarnation, seq, ops, synced_end: sync.then(end) };
+        let write = UncommittedWrite { incarnation, seq, ops, synced_end: sync.then(end) };
         let Some(latency) = &mut self.latency else { return node.unpersisted_writes.push_back(write) };
-        let delay_us = latency.rng.below(latency.persist_us.max(1));
+        let delay_us = latency.rng.next_below(latency.persist_us.max(1));
         // A disk completes writes in order.
         let last = self.delayed.iter().rfind(|(_, event)| matches!(event, Delayed::Write(writer, _) if *writer == id));
         self.delay(delay_us, last.map_or(self.now, |((at, _), _)| *at), Delayed::Write(id, write));
@@ -433,7 +436,7 @@ impl<F: Fixture> TestCluster<F> {
         self.delayed.insert((at, self.delayed_count), event);
     }
 
-    fn complete_write(&mut self, id: BrokerId, write: &PendingWrite) {
+    fn complete_write(&mut self, id: BrokerId, write: &UncommittedWrite) {
         let node = self.node(id);
         if node.incarnation != write.incarnation {
             return;
@@ -486,7 +489,7 @@ impl<F: Fixture> TestCluster<F> {
 
     /// Runs the next delayed event or timer up to `limit`. If there is none, advances to `limit` and returns false.
     pub fn run_next(&mut self, limit: Instant) -> bool {
-        let due = |node: &Node<F::Process>| Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now));
+        let due = |node: &BrokerNode<F::QuorumProcess>| Some(F::next_wake(node.process.as_ref()?)?.at.max(self.now));
         let wakes = self.nodes.iter().filter_map(|(id, node)| Some((due(node)?, Some(*id))));
         // A delayed event precedes a timer of the same time.
         let delayed = self.delayed.keys().next().map(|(at, _)| (*at, None));
@@ -538,13 +541,13 @@ impl<F: Fixture> TestCluster<F> {
             }
             self.advance(10);
         }
-        panic!("no answer within five seconds");
+        panic!("no response within five seconds");
     }
 
     /// Sends a request in the name of another broker. Returns the response, if it comes before any time passes.
     pub fn request_as_peer(&mut self, to: impl NodeId, from: BrokerId, request: PeerRequest) -> Option<PeerResponse> {
         let message =
-            PeerMessage { correlation_id: TEST_CORRELATION_ID, cause: None, body: PeerBody::Request(request) };
+            PeerMessage { correlation_id: TEST_CORRELATION_ID, cause: None, body: PeerMessageBody::Request(request) };
         self.peer_response = None;
         F::on_input(self, to.id(), Input::Peer { from, message });
         self.run_until_idle();

@@ -2,11 +2,11 @@
 //! that creates a [`Ctx`] for each step.
 //!
 //! Invariants: a write that breaks the contract panics at once. The store keeps every operation:
-//! [`MemoryStore::replayed`] returns the store after a power loss with any prefix of them.
+//! [`MemoryStore::from_ops`] returns the store after a power loss with any prefix of them.
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
-use crate::io::{Ctx, Effect, LogInfo, LogRead, LogStore, ReadError, SequenceCounters, StorageOp};
+use crate::io::{BrokerSeqCounters, Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use crate::prng::Prng;
 use crate::time::{Instant, WallTime};
 use bytes::Bytes;
@@ -23,7 +23,7 @@ pub const START_WALL_MS: i64 = 1_704_067_200_000;
 const DEFAULT_CASES: u32 = 256;
 
 /// The number of cases of a property: the usual one, or `PROPTEST_CASES`, which proptest reads itself.
-pub fn proptest_cases(usual: u32) -> ProptestConfig {
+pub fn proptest_config(usual: u32) -> ProptestConfig {
     let config = ProptestConfig::default();
     let cases = if config.cases == DEFAULT_CASES { usual } else { config.cases };
     ProptestConfig { cases, failure_persistence: None, ..config }
@@ -35,12 +35,12 @@ pub struct MemoryStore {
     logs: BTreeMap<LogId, MemoryLog>,
     meta: BTreeMap<String, Bytes>,
     ops: Vec<StorageOp>,
-    /// The opposite of [`LogRead::has_capacity`].
+    /// The opposite of [`LogReader::has_capacity`].
     pub full: bool,
-    /// The opposite of [`LogRead::was_clean`].
+    /// The opposite of [`LogReader::was_clean`].
     pub unclean: bool,
     /// A log whose reads fail, with the reason.
-    pub broken: Option<(LogId, String)>,
+    pub failing_log: Option<(LogId, String)>,
     /// Offsets of a log that cannot be read until they are rewritten or truncated.
     pub damaged: Option<(LogId, Range<i64>)>,
     /// Whether the headers of these batches cannot be read either.
@@ -51,7 +51,7 @@ pub struct MemoryStore {
 
 #[derive(Debug, Clone)]
 struct MemoryLog {
-    info: LogInfo,
+    info: StoreLogSummary,
     batches: Vec<Batch>,
 }
 
@@ -69,7 +69,7 @@ impl MemoryStore {
     }
 
     /// The store after some operations.
-    pub fn replayed(ops: &[StorageOp]) -> MemoryStore {
+    pub fn from_ops(ops: &[StorageOp]) -> MemoryStore {
         let mut store = MemoryStore::new();
         for op in ops {
             store.write(op.clone());
@@ -90,19 +90,19 @@ impl MemoryStore {
         &self.logs.get(&log).expect("the log exists").batches
     }
 
-    fn readable_log(&self, log: LogId) -> Result<&MemoryLog, ReadError> {
-        if let Some((broken, reason)) = &self.broken
+    fn readable_log(&self, log: LogId) -> Result<&MemoryLog, LogReadError> {
+        if let Some((broken, reason)) = &self.failing_log
             && *broken == log
         {
-            return Err(ReadError::disk_failure(log, reason.clone()));
+            return Err(LogReadError::disk_failure(log, reason.clone()));
         }
-        self.logs.get(&log).ok_or_else(|| ReadError::disk_failure(log, "no such log".to_owned()))
+        self.logs.get(&log).ok_or_else(|| LogReadError::disk_failure(log, "no such log".to_owned()))
     }
 
-    fn check_damage(&self, log: LogId, header: &BatchHeader) -> Result<(), ReadError> {
+    fn check_damage(&self, log: LogId, header: &BatchHeader) -> Result<(), LogReadError> {
         match &self.damaged {
             Some((damaged, range)) if *damaged == log && range.contains(&header.base_offset) => {
-                Err(ReadError { log, reason: "a bad byte".to_owned(), damaged: Some(range.clone()) })
+                Err(LogReadError { log, reason: "a bad byte".to_owned(), damaged: Some(range.clone()) })
             }
             _ => Ok(()),
         }
@@ -146,12 +146,12 @@ impl MemoryStore {
     }
 }
 
-impl LogRead for MemoryStore {
-    fn logs(&self) -> Vec<LogInfo> {
+impl LogReader for MemoryStore {
+    fn logs(&self) -> Vec<StoreLogSummary> {
         self.logs.values().map(|log| log.info.clone()).collect()
     }
 
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let (id, log) = (log, self.readable_log(log)?);
         let mut size = 0;
         let mut found = Vec::new();
@@ -175,7 +175,7 @@ impl LogRead for MemoryStore {
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), LogReadError> {
         let (id, log) = (log, self.readable_log(log)?);
         for batch in &log.batches[log.position(from)..] {
             if self.are_headers_damaged {
@@ -220,7 +220,7 @@ impl LogStore for MemoryStore {
         });
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let info = LogInfo { log, partition, topic, start_offset: 0, end_offset: 0 };
+                let info = StoreLogSummary { log, partition, topic, start_offset: 0, end_offset: 0 };
                 let old = self.logs.insert(log, MemoryLog { info, batches: Vec::new() });
                 assert!(old.is_none(), "log {log:?} exists already");
             }
@@ -256,7 +256,7 @@ impl LogStore for MemoryStore {
 
 /// The environment of one broker: time, randomness, store and effects.
 #[derive(Debug, Clone)]
-pub struct Harness {
+pub struct StepHarness {
     /// The broker of these steps.
     pub broker: BrokerId,
     /// Monotonic time.
@@ -266,21 +266,21 @@ pub struct Harness {
     pub rng: Prng,
     pub store: MemoryStore,
     /// The counters.
-    pub sequences: SequenceCounters,
-    /// The effects since the last [`Harness::take_effects`].
+    pub sequences: BrokerSeqCounters,
+    /// The effects since the last [`StepHarness::take_effects`].
     pub effects: Vec<Effect>,
 }
 
-impl Harness {
+impl StepHarness {
     /// A broker with an empty store, at time 0 and on 1 January 2024.
-    pub fn new(broker: i32) -> Harness {
-        Harness {
+    pub fn new(broker: i32) -> StepHarness {
+        StepHarness {
             broker: BrokerId(broker),
             now: Instant::ZERO,
             wall: WallTime(START_WALL_MS),
             rng: Prng::new(u64::from(broker.unsigned_abs())),
             store: MemoryStore::new(),
-            sequences: SequenceCounters::default(),
+            sequences: BrokerSeqCounters::default(),
             effects: Vec::new(),
         }
     }
@@ -297,7 +297,7 @@ impl Harness {
     /// Runs one step that finishes its context itself, as a broker does.
     pub fn with_ctx<T>(&mut self, run: impl FnOnce(Ctx<'_>) -> T) -> T {
         let mut out = Vec::new();
-        let Harness { broker, now, wall, rng, store, sequences, effects } = self;
+        let StepHarness { broker, now, wall, rng, store, sequences, effects } = self;
         let result = run(Ctx::new(*broker, *now, *wall, None, rng, store, sequences, &mut out));
         effects.append(&mut out);
         result
@@ -324,7 +324,7 @@ mod tests {
     const LOG: LogId = LogId(4);
 
     fn batch(base_offset: i64, records: usize) -> Batch {
-        let builder = (0..records).fold(BatchBuilder::new().base_offset(base_offset), |b, _| b.value(1, b"v"));
+        let builder = (0..records).fold(BatchBuilder::new().base_offset(base_offset), |b, _| b.with_value(1, b"v"));
         builder.build().expect("a batch")
     }
 
@@ -362,16 +362,16 @@ mod tests {
         let mut trimmed = store();
         trimmed.write(StorageOp::Trim { log: LOG, start_offset: 5 });
         assert_eq!(base_offsets(&trimmed, 5, usize::MAX), [4, 9]);
-        let replayed = MemoryStore::replayed(&trimmed.ops()[..5]);
+        let replayed = MemoryStore::from_ops(&trimmed.ops()[..5]);
         assert_eq!(replayed.logs(), store().logs());
     }
 
     #[test]
     fn named_values_go_with_their_log_and_a_step_that_writes_persists_first() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         harness.store = store();
         let seq = harness.step(|cx| {
-            cx.push(Effect::ShutdownComplete);
+            cx.push_effect(Effect::ShutdownComplete);
             for key in ["log/4/a", "log/4/b", "log/40/a"] {
                 cx.write(StorageOp::PutMeta { key: key.to_owned(), value: Bytes::new() });
             }

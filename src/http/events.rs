@@ -32,7 +32,7 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// The start position of a reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum StreamStart {
+pub(super) enum EventStreamStart {
     /// With the next event.
     Now,
     /// With the oldest event in the ring since a moment, in milliseconds of cluster time.
@@ -50,36 +50,36 @@ struct EncodedEvent {
 }
 
 impl NumberedEvent for EncodedEvent {
-    fn number(&self) -> u64 {
+    fn format_number(&self) -> u64 {
         self.number
     }
 }
 
 #[derive(Debug, Default)]
-struct EventRing {
+struct SseFrameRing {
     events: EventBuffer<EncodedEvent, RING_EVENTS_MAX>,
     bytes: usize,
 }
 
 /// Polls the cluster for events, and keeps them in a ring buffer that all readers share.
 #[derive(Debug)]
-pub(super) struct EventHub {
+pub(super) struct EventBroadcaster {
     /// Names this run of the program.
     run_id: u64,
-    ring: Mutex<EventRing>,
+    ring: Mutex<SseFrameRing>,
     last: watch::Sender<u64>,
 }
 
-impl Default for EventHub {
-    fn default() -> EventHub {
+impl Default for EventBroadcaster {
+    fn default() -> EventBroadcaster {
         let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let run_id = u64::try_from(since.as_millis()).unwrap_or(0);
-        EventHub { run_id, ring: Mutex::default(), last: watch::Sender::new(0) }
+        EventBroadcaster { run_id, ring: Mutex::default(), last: watch::Sender::new(0) }
     }
 }
 
-impl EventHub {
-    fn ring(&self) -> MutexGuard<'_, EventRing> {
+impl EventBroadcaster {
+    fn ring(&self) -> MutexGuard<'_, SseFrameRing> {
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -111,12 +111,12 @@ impl EventHub {
     }
 
     /// The number after which a reader starts.
-    fn start_position(&self, from: StreamStart) -> u64 {
+    fn start_position(&self, from: EventStreamStart) -> u64 {
         let events = &self.ring().events;
         match from {
-            StreamStart::Now => events.last_number(),
-            StreamStart::After(number) => number,
-            StreamStart::Moment(at_ms) => {
+            EventStreamStart::Now => events.last_number(),
+            EventStreamStart::After(number) => number,
+            EventStreamStart::Moment(at_ms) => {
                 // A simulated cluster may have gone back in time: the first event of that time counts.
                 let first = events.iter().find(|event| event.at_ms >= at_ms);
                 first.map_or(events.last_number(), |event| event.number - 1)
@@ -141,14 +141,14 @@ impl EventHub {
     }
 
     /// Parses the id of an event; an id of another run is before all events.
-    pub(super) fn parse_id(&self, id: &str) -> Option<StreamStart> {
+    pub(super) fn parse_id(&self, id: &str) -> Option<EventStreamStart> {
         let (run, number) = id.trim().split_once('-')?;
         let (run, number) = (u64::from_str_radix(run, 16).ok()?, number.parse().ok()?);
-        Some(StreamStart::After(if run == self.run_id { number } else { 0 }))
+        Some(EventStreamStart::After(if run == self.run_id { number } else { 0 }))
     }
 
     /// Returns all events from a position on, as long as the client is connected.
-    pub(super) fn subscribe(self: Arc<Self>, from: StreamStart) -> Response {
+    pub(super) fn subscribe(self: Arc<Self>, from: EventStreamStart) -> Response {
         let events = stream::unfold((self.start_position(from), self), |(position, hub)| async move {
             let (position, event) = hub.wait_for_next(position).await?;
             Some((event, (position, hub)))
@@ -161,14 +161,14 @@ impl EventHub {
     pub(super) async fn poll_cluster(self: Arc<Self>, api: Arc<dyn ClusterApi>) {
         let mut last = 0;
         loop {
-            let (cluster, began) = (Arc::clone(&api), Instant::now());
+            let (cluster, started) = (Arc::clone(&api), Instant::now());
             let Ok(page) = tokio::task::spawn_blocking(move || cluster.events_after(last, POLL_TIMEOUT)).await else {
                 return;
             };
             last = page.last_id;
             if page.has_gap || !page.events.is_empty() {
                 self.add(page);
-            } else if began.elapsed() < POLL_INTERVAL {
+            } else if started.elapsed() < POLL_INTERVAL {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         }
@@ -186,12 +186,12 @@ mod tests {
     }
 
     /// The data of the next `count` events.
-    async fn read(events: &Arc<EventHub>, from: StreamStart, count: usize) -> Vec<String> {
+    async fn read(events: &Arc<EventBroadcaster>, from: EventStreamStart, count: usize) -> Vec<String> {
         let mut reader = Arc::clone(events).subscribe(from).into_body().into_data_stream();
         let mut frames = Vec::new();
         // The first frame has no event.
         while frames.len() <= count {
-            let frame = reader.next().await.expect("it goes on").expect("a frame");
+            let frame = reader.next().await.expect("the stream continues").expect("a frame");
             frames.push(String::from_utf8(frame.to_vec()).expect("text"));
         }
         assert_eq!(frames[0], "retry: 1000\n\n");
@@ -202,11 +202,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_reader_starts_at_its_position_and_gets_new_events() {
-        let events = Arc::new(EventHub::default());
+        let events = Arc::new(EventBroadcaster::default());
         events.add(page(0..10));
-        assert_eq!(read(&events, StreamStart::Moment(8), 2).await, ["{\"at_ms\":8}", "{\"at_ms\":9}"]);
-        assert_eq!(read(&events, StreamStart::After(9), 1).await, ["{\"at_ms\":9}"]);
-        let (read, ()) = tokio::join!(read(&events, StreamStart::Now, 1), async {
+        assert_eq!(read(&events, EventStreamStart::Moment(8), 2).await, ["{\"at_ms\":8}", "{\"at_ms\":9}"]);
+        assert_eq!(read(&events, EventStreamStart::After(9), 1).await, ["{\"at_ms\":9}"]);
+        let (read, ()) = tokio::join!(read(&events, EventStreamStart::Now, 1), async {
             tokio::task::yield_now().await;
             events.add(page(10..11));
         });
@@ -215,18 +215,18 @@ mod tests {
 
     #[tokio::test]
     async fn a_slow_reader_gets_the_number_of_missed_events() {
-        let events = Arc::new(EventHub::default());
+        let events = Arc::new(EventBroadcaster::default());
         events.add(page(0..RING_EVENTS_MAX as u64 + 5));
-        let lines = read(&events, StreamStart::After(2), 2).await;
+        let lines = read(&events, EventStreamStart::After(2), 2).await;
         assert_eq!(lines, ["{\"event\":\"gap\",\"missed\":3}", "{\"at_ms\":5}"]);
         assert_eq!(events.ring().events.len(), RING_EVENTS_MAX);
     }
 
     #[test]
     fn an_id_of_another_run_restarts_the_stream() {
-        let events = EventHub::default();
-        assert_eq!(events.parse_id(&format!("{:x}-17", events.run_id)), Some(StreamStart::After(17)));
-        assert_eq!(events.parse_id("1-17"), Some(StreamStart::After(0)));
+        let events = EventBroadcaster::default();
+        assert_eq!(events.parse_id(&format!("{:x}-17", events.run_id)), Some(EventStreamStart::After(17)));
+        assert_eq!(events.parse_id("1-17"), Some(EventStreamStart::After(0)));
         assert!(["", "17", "x-1", "1-x"].iter().all(|id| events.parse_id(id).is_none()));
     }
 }

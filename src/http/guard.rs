@@ -3,7 +3,7 @@
 //! A browser sends requests of any web page, also to `localhost`. So without a token the header `Host` has to name this
 //! machine, which stops DNS rebinding, and the header `Origin`, if there is one, has to match.
 //!
-//! Invariants: tokens are compared by their hashes and never printed. A refusal names the reason.
+//! Invariants: tokens are compared by their hashes and never printed. An error response names the reason.
 //!
 //! Not here: the requests. Commands also need their own content type (`command`).
 
@@ -20,16 +20,16 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Checks the token, the host and the origin of requests.
 #[derive(Debug, Clone)]
-pub(super) struct AccessGuard {
+pub(super) struct HttpAccessGuard {
     token: Option<[u8; SHA256_OUTPUT_LEN]>,
 }
 
-fn hash(token: &str) -> [u8; SHA256_OUTPUT_LEN] {
+fn hash_token(token: &str) -> [u8; SHA256_OUTPUT_LEN] {
     digest(&SHA256, token.as_bytes()).as_ref().try_into().expect("a hash has its length")
 }
 
 /// A host's name without its port, and without the brackets of IPv6.
-fn host_of(authority: &str) -> &str {
+fn host_without_port(authority: &str) -> &str {
     if let Some(rest) = authority.strip_prefix('[') {
         return rest.split(']').next().unwrap_or(rest);
     }
@@ -42,19 +42,19 @@ fn is_loopback(host: &str) -> bool {
 
 /// The token of an `Authorization` header. Clients that support only `Basic` send it as the password of any user.
 fn parse_token(value: &str) -> Option<String> {
-    let (scheme, given) = value.split_once(' ')?;
-    let given = given.trim();
+    let (scheme, presented) = value.split_once(' ')?;
+    let presented = presented.trim();
     if scheme.eq_ignore_ascii_case("bearer") {
-        return Some(given.to_owned());
+        return Some(presented.to_owned());
     }
-    let login = scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(given).ok()).flatten()?;
+    let login = scheme.eq_ignore_ascii_case("basic").then(|| STANDARD.decode(presented).ok()).flatten()?;
     String::from_utf8(login).ok()?.split_once(':').map(|(_, password)| password.to_owned())
 }
 
-impl AccessGuard {
+impl HttpAccessGuard {
     /// Allows clients with the token; without a token, clients on this machine.
-    pub(super) fn new(token: Option<&Secret>) -> AccessGuard {
-        AccessGuard { token: token.map(|token| hash(token.reveal())) }
+    pub(super) fn new(token: Option<&Secret>) -> HttpAccessGuard {
+        HttpAccessGuard { token: token.map(|token| hash_token(token.reveal())) }
     }
 
     /// Whether a request has access.
@@ -66,13 +66,13 @@ impl AccessGuard {
         let host = text(&header::HOST).unwrap_or_default();
         match &self.token {
             Some(token) => {
-                let given = text(&header::AUTHORIZATION).and_then(parse_token);
-                if given.as_deref().map(hash).as_ref() != Some(token) {
+                let presented = text(&header::AUTHORIZATION).and_then(parse_token);
+                if presented.as_deref().map(hash_token).as_ref() != Some(token) {
                     let reason = "this needs the token: `Authorization: Bearer TOKEN`";
                     return Err(HttpError(StatusCode::UNAUTHORIZED, reason.to_owned()));
                 }
             }
-            None if !is_loopback(host_of(host)) => {
+            None if !is_loopback(host_without_port(host)) => {
                 let reason = "without --http-token this answers only requests to localhost or a loopback address";
                 return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
             }
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     fn status_of(token: Option<&str>, headers: &[(&'static str, &str)]) -> u16 {
-        let guard = AccessGuard::new(token.map(Secret::from).as_ref());
+        let guard = HttpAccessGuard::new(token.map(Secret::from).as_ref());
         let headers =
             headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
         guard.check(&headers.collect()).map_or_else(|HttpError(status, _)| status.as_u16(), |()| 200)
@@ -134,10 +134,10 @@ mod tests {
         assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Bearer abc")]), 200);
         assert_eq!(status_of(Some("abc"), &[host, ("authorization", "bearer  abc")]), 200);
         assert_eq!(status_of(Some("abc"), &[host, ("authorization", "Basic YW5uYTphYmM=")]), 200, "anna:abc");
-        for given in ["Bearer abd", "Bearer", "Basic abc", "Basic YW5uYTphYmQ=", "Basic YWJj", "abc", "Bearer "] {
-            assert_eq!(status_of(Some("abc"), &[host, ("authorization", given)]), 401, "{given}");
+        for presented in ["Bearer abd", "Bearer", "Basic abc", "Basic YW5uYTphYmQ=", "Basic YWJj", "abc", "Bearer "] {
+            assert_eq!(status_of(Some("abc"), &[host, ("authorization", presented)]), 401, "{presented}");
         }
         assert_eq!(status_of(Some("abc"), &[("host", "localhost")]), 401, "on this machine too");
-        assert!(!format!("{:?}", AccessGuard::new(Some(&Secret::from("abc")))).contains("abc"));
+        assert!(!format!("{:?}", HttpAccessGuard::new(Some(&Secret::from("abc")))).contains("abc"));
     }
 }

@@ -16,12 +16,12 @@ use std::sync::Arc;
 const SAMPLES_MAX: usize = 48;
 
 /// A time in milliseconds, and a high watermark.
-type Sample = (u64, i64);
+type WatermarkSample = (u64, i64);
 
 /// Samples of each partition's high watermark over time, to compute lag in seconds.
 #[derive(Debug, Default)]
 pub(super) struct WatermarkHistory {
-    samples: BTreeMap<(Arc<str>, i32), Vec<Sample>>,
+    samples: BTreeMap<(Arc<str>, i32), Vec<WatermarkSample>>,
 }
 
 impl WatermarkHistory {
@@ -39,7 +39,7 @@ impl WatermarkHistory {
     }
 
     /// The lag in seconds of the committed offset `next`; `None` if it is not known yet.
-    pub(super) fn seconds_behind(&self, topic: &Arc<str>, partition: i32, next: i64) -> Option<f64> {
+    pub(super) fn lag_seconds(&self, topic: &Arc<str>, partition: i32, next: i64) -> Option<f64> {
         let samples = self.samples.get(&(Arc::clone(topic), partition))?;
         let (now_ms, end) = *samples.last()?;
         if next >= end {
@@ -58,7 +58,7 @@ impl WatermarkHistory {
     }
 }
 
-fn add_sample(samples: &mut Vec<Sample>, sample: Sample) {
+fn add_sample(samples: &mut Vec<WatermarkSample>, sample: WatermarkSample) {
     // The log was truncated, or a simulated cluster went back in time.
     samples.retain(|(at_ms, end)| *at_ms < sample.0 && *end <= sample.1);
     // Without new records two points are enough: when this end was first seen, and now.
@@ -74,8 +74,8 @@ fn add_sample(samples: &mut Vec<Sample>, sample: Sample) {
         // The least important point: the one with the closest neighbours for its age.
         let gap =
             |at: usize| (samples[at + 1].0 - samples[at - 1].0) as f64 / (sample.0 - samples[at - 1].0 + 1) as f64;
-        let least = (1..samples.len() - 1).min_by(|one, other| gap(*one).total_cmp(&gap(*other)));
-        least.into_iter().for_each(|at| _ = samples.remove(at));
+        let min_gap = (1..samples.len() - 1).min_by(|one, other| gap(*one).total_cmp(&gap(*other)));
+        min_gap.into_iter().for_each(|at| _ = samples.remove(at));
     }
 }
 
@@ -102,14 +102,14 @@ mod tests {
     }
 
     fn behind(history: &WatermarkHistory, next: i64) -> Option<f64> {
-        history.seconds_behind(&Arc::from("orders"), 0, next)
+        history.lag_seconds(&Arc::from("orders"), 0, next)
     }
 
     #[test]
     fn lag_in_seconds_is_when_the_end_was_there() {
         let mut history = WatermarkHistory::default();
         history.record(&report(0, 100));
-        assert_eq!((behind(&history, 100), behind(&history, 40)), (Some(0.0), None), "nobody can know yet");
+        assert_eq!((behind(&history, 100), behind(&history, 40)), (Some(0.0), None), "not known yet");
         history.record(&report(10_000, 200));
         history.record(&report(20_000, 600));
         assert_eq!(
@@ -122,7 +122,7 @@ mod tests {
         history.record(&report(60_000, 700));
         assert_eq!(behind(&history, 600), Some(10.0), "what came after a rest waits since then");
         history.record(&report(70_000, 50));
-        assert_eq!((behind(&history, 50), behind(&history, 40)), (Some(0.0), None), "the log began anew");
+        assert_eq!((behind(&history, 50), behind(&history, 40)), (Some(0.0), None), "the log was reset");
     }
 
     #[test]

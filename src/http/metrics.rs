@@ -9,7 +9,7 @@
 //! Not here: the source of the values (`cluster_api`).
 
 use super::lag::WatermarkHistory;
-use kafkarium_observer::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};
+use kafkarium_observer::cluster_api::{BrokerReport, ClusterReport, PartitionReport, ResponseLatency};
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
@@ -22,14 +22,14 @@ pub enum MetricType {
     Counter,
 }
 
-pub struct Metric {
+pub struct PrometheusMetric {
     pub name: &'static str,
     /// How its value changes.
     pub kind: MetricType,
     /// The help text.
     pub help: &'static str,
     pub labels: &'static [&'static str],
-    write: fn(&MetricSource, &mut SampleWriter),
+    write: fn(&MetricSource, &mut MetricSampleWriter),
 }
 
 /// The source of all values.
@@ -39,12 +39,12 @@ struct MetricSource<'a> {
 }
 
 /// The output for one metric.
-struct SampleWriter<'a> {
+struct MetricSampleWriter<'a> {
     page: &'a mut String,
-    metric: &'static Metric,
+    metric: &'static PrometheusMetric,
 }
 
-impl SampleWriter<'_> {
+impl MetricSampleWriter<'_> {
     /// Adds a value; its labels' values are in the order of their names.
     fn add(&mut self, labels: &[&dyn Display], value: impl Display) {
         debug_assert_eq!(labels.len(), self.metric.labels.len(), "{}", self.metric.name);
@@ -92,24 +92,24 @@ const fn gauge(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&MetricSource, &mut SampleWriter),
-) -> Metric {
-    Metric { name, kind: MetricType::Gauge, help, labels, write }
+    write: fn(&MetricSource, &mut MetricSampleWriter),
+) -> PrometheusMetric {
+    PrometheusMetric { name, kind: MetricType::Gauge, help, labels, write }
 }
 
 const fn counter(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&MetricSource, &mut SampleWriter),
-) -> Metric {
-    Metric { name, kind: MetricType::Counter, help, labels, write }
+    write: fn(&MetricSource, &mut MetricSampleWriter),
+) -> PrometheusMetric {
+    PrometheusMetric { name, kind: MetricType::Counter, help, labels, write }
 }
 
 /// Writes a value of each partition where it is known.
-fn per_partition<T: Display>(
+fn write_per_partition<T: Display>(
     source: &MetricSource,
-    out: &mut SampleWriter,
+    out: &mut MetricSampleWriter,
     value: impl Fn(&PartitionReport) -> Option<T>,
 ) {
     for one in &source.report.partitions {
@@ -118,33 +118,41 @@ fn per_partition<T: Display>(
 }
 
 /// Writes a value of each running broker. A stopped one has none, as if its exporter were gone.
-fn per_broker<T: Display>(source: &MetricSource, out: &mut SampleWriter, value: impl Fn(&BrokerReport) -> Option<T>) {
+fn write_per_broker<T: Display>(
+    source: &MetricSource,
+    out: &mut MetricSampleWriter,
+    value: impl Fn(&BrokerReport) -> Option<T>,
+) {
     for broker in source.report.brokers.iter().filter(|broker| broker.is_up) {
         out.add_if_known(&[&broker.id], value(broker));
     }
 }
 
 /// Counts the partitions of a kind that each running broker leads.
-fn count_by_leader(source: &MetricSource, out: &mut SampleWriter, matches: impl Fn(&PartitionReport) -> Option<bool>) {
+fn count_by_leader(
+    source: &MetricSource,
+    out: &mut MetricSampleWriter,
+    matches: impl Fn(&PartitionReport) -> Option<bool>,
+) {
     let mut counts: BTreeMap<i32, Option<u32>> = BTreeMap::new();
     for partition in &source.report.partitions {
         let Some(leader) = partition.leader else { continue };
         let count = counts.entry(leader).or_insert(Some(0));
         *count = count.zip(matches(partition)).map(|(count, matches)| count + u32::from(matches));
     }
-    per_broker(source, out, |broker| counts.get(&broker.id).copied().unwrap_or(Some(0)));
+    write_per_broker(source, out, |broker| counts.get(&broker.id).copied().unwrap_or(Some(0)));
 }
 
 /// A value that the active controller reports.
-fn controller(source: &MetricSource, out: &mut SampleWriter, value: impl Display) {
+fn write_controller_value(source: &MetricSource, out: &mut MetricSampleWriter, value: impl Display) {
     out.add_if_known(&[&source.report.controller.unwrap_or_default()], source.report.controller.map(|_| value));
 }
 
 /// The sum of each group's committed offsets, by topic.
-fn offsets_by_topic(
+fn write_offset_sums(
     source: &MetricSource,
-    out: &mut SampleWriter,
-    value: impl Fn(&kafkarium_observer::cluster_api::OffsetReport) -> Option<u64>,
+    out: &mut MetricSampleWriter,
+    value: impl Fn(&kafkarium_observer::cluster_api::CommittedOffsetReport) -> Option<u64>,
 ) {
     for group in &source.report.groups {
         for of_topic in group.offsets.chunk_by(|one, next| one.topic == next.topic) {
@@ -154,10 +162,10 @@ fn offsets_by_topic(
 }
 
 /// The response times of each running broker, by API.
-fn per_api_latency(
+fn write_api_latencies(
     source: &MetricSource,
-    out: &mut SampleWriter,
-    write: impl Fn(&mut SampleWriter, i32, &str, &Latency),
+    out: &mut MetricSampleWriter,
+    write: impl Fn(&mut MetricSampleWriter, i32, &str, &ResponseLatency),
 ) {
     for broker in source.report.brokers.iter().filter(is_up) {
         for (api, latency) in broker.counts.iter().flat_map(|counts| &counts.took) {
@@ -171,7 +179,7 @@ fn is_up(broker: &&BrokerReport) -> bool {
 }
 
 /// Every metric there is.
-pub static METRICS: &[Metric] = &[
+pub static METRICS: &[PrometheusMetric] = &[
     gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
         out.add(&[], seen.report.brokers.iter().filter(is_up).count());
     }),
@@ -189,20 +197,20 @@ pub static METRICS: &[Metric] = &[
         }
     }),
     gauge("kafka_topic_partition_current_offset", PARTITION_LABELS, "The high watermark", |seen, out| {
-        per_partition(seen, out, |one| one.high_watermark);
+        write_per_partition(seen, out, |one| one.high_watermark);
     }),
     gauge("kafka_topic_partition_oldest_offset", PARTITION_LABELS, "The log start offset", |seen, out| {
-        per_partition(seen, out, |one| one.log_start);
+        write_per_partition(seen, out, |one| one.log_start);
     }),
     gauge("kafka_topic_partition_in_sync_replica", PARTITION_LABELS, "In-sync replicas", |seen, out| {
-        per_partition(seen, out, |one| Some(one.isr.len()));
+        write_per_partition(seen, out, |one| Some(one.isr.len()));
     }),
     gauge(
         "kafka_topic_partition_leader",
         PARTITION_LABELS,
         "The leader's id; missing without a leader",
         |seen, out| {
-            per_partition(seen, out, |one| one.leader);
+            write_per_partition(seen, out, |one| one.leader);
         },
     ),
     gauge(
@@ -210,21 +218,21 @@ pub static METRICS: &[Metric] = &[
         PARTITION_LABELS,
         "1 if the preferred replica is the leader",
         |seen, out| {
-            per_partition(seen, out, |one| {
+            write_per_partition(seen, out, |one| {
                 let preferred = one.replicas.first().map(|replica| replica.broker);
                 Some(u8::from(one.leader.is_some() && one.leader == preferred))
             });
         },
     ),
     gauge("kafka_topic_partition_replicas", PARTITION_LABELS, "Replicas", |seen, out| {
-        per_partition(seen, out, |one| Some(one.replicas.len()));
+        write_per_partition(seen, out, |one| Some(one.replicas.len()));
     }),
     gauge(
         "kafka_topic_partition_under_replicated_partition",
         PARTITION_LABELS,
         "1 if the partition is under-replicated",
         |seen, out| {
-            per_partition(seen, out, |one| Some(u8::from(one.under_replicated)));
+            write_per_partition(seen, out, |one| Some(u8::from(one.under_replicated)));
         },
     ),
     gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
@@ -242,7 +250,7 @@ pub static METRICS: &[Metric] = &[
         GROUP_TOPIC_LABELS,
         "The sum over the partitions of a topic",
         |seen, out| {
-            offsets_by_topic(seen, out, |one| u64::try_from(one.committed).ok());
+            write_offset_sums(seen, out, |one| u64::try_from(one.committed).ok());
         },
     ),
     gauge("kafka_consumergroup_lag", OFFSET_LABELS, "The lag of a group in records", |seen, out| {
@@ -251,7 +259,7 @@ pub static METRICS: &[Metric] = &[
         }
     }),
     gauge("kafka_consumergroup_lag_sum", GROUP_TOPIC_LABELS, "The sum over the partitions of a topic", |seen, out| {
-        offsets_by_topic(seen, out, |one| one.lag);
+        write_offset_sums(seen, out, |one| one.lag);
     }),
     gauge(
         "kafka_consumergroup_lag_seconds",
@@ -260,7 +268,7 @@ pub static METRICS: &[Metric] = &[
         |seen, out| {
             for group in &seen.report.groups {
                 for one in &group.offsets {
-                    let seconds = seen.watermarks.seconds_behind(&one.topic, one.partition, one.committed);
+                    let seconds = seen.watermarks.lag_seconds(&one.topic, one.partition, one.committed);
                     out.add_if_known(
                         &[&group.name, &one.partition, &one.topic],
                         seconds.map(|seconds| format!("{seconds:.3}")),
@@ -277,10 +285,10 @@ pub static METRICS: &[Metric] = &[
         }
     }),
     gauge("kafka_server_replicamanager_partitioncount", BROKER_LABELS, "Replicas on a broker", |seen, out| {
-        per_broker(seen, out, |broker| Some(broker.replicas));
+        write_per_broker(seen, out, |broker| Some(broker.replicas));
     }),
     gauge("kafka_server_replicamanager_leadercount", BROKER_LABELS, "Partitions that a broker leads", |seen, out| {
-        per_broker(seen, out, |broker| Some(broker.leaders));
+        write_per_broker(seen, out, |broker| Some(broker.leaders));
     }),
     gauge(
         "kafka_server_replicamanager_underreplicatedpartitions",
@@ -305,14 +313,14 @@ pub static METRICS: &[Metric] = &[
         BROKER_LABELS,
         "Records from producers",
         |seen, out| {
-            per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.records_in));
+            write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.records_in));
         },
     ),
     counter("kafka_server_brokertopicmetrics_bytesin_total", BROKER_LABELS, "Bytes from producers", |seen, out| {
-        per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
+        write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
     }),
     counter("kafka_server_brokertopicmetrics_bytesout_total", BROKER_LABELS, "Bytes to consumers", |seen, out| {
-        per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
+        write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
     }),
     counter(
         "kafka_network_requestmetrics_requests_total",
@@ -330,14 +338,14 @@ pub static METRICS: &[Metric] = &[
         "kafka_network_requestmetrics_totaltimems_count",
         &["broker", "request"],
         "Responses to clients",
-        |seen, out| per_api_latency(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
+        |seen, out| write_api_latencies(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
     ),
     gauge(
         "kafka_network_requestmetrics_totaltimems",
         &["broker", "quantile", "request"],
         "Response times in milliseconds, of the last five to ten minutes; a Fetch request waits for records",
         |seen, out| {
-            per_api_latency(seen, out, |out, broker, api, took| {
+            write_api_latencies(seen, out, |out, broker, api, took| {
                 for (quantile, ms) in &took.quantiles {
                     out.add(&[&broker, quantile, &api], format!("{ms:.3}"));
                 }
@@ -350,12 +358,12 @@ pub static METRICS: &[Metric] = &[
         "1 for the active controller",
         |seen, out| {
             let is_asked = seen.report.controller.is_some();
-            per_broker(seen, out, |broker| is_asked.then(|| u8::from(seen.report.controller == Some(broker.id))));
+            write_per_broker(seen, out, |broker| is_asked.then(|| u8::from(seen.report.controller == Some(broker.id))));
             let is_listed =
                 seen.report.brokers.iter().filter(is_up).any(|broker| Some(broker.id) == seen.report.controller);
             if !is_listed {
                 // The controller is not a running broker.
-                controller(seen, out, 1);
+                write_controller_value(seen, out, 1);
             }
         },
     ),
@@ -364,24 +372,24 @@ pub static METRICS: &[Metric] = &[
         BROKER_LABELS,
         "Partitions without a leader",
         |seen, out| {
-            controller(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
+            write_controller_value(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
         },
     ),
     gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
-        controller(seen, out, seen.report.topics().len());
+        write_controller_value(seen, out, seen.report.topics().len());
     }),
     gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
-        controller(seen, out, seen.report.partitions.len());
+        write_controller_value(seen, out, seen.report.partitions.len());
     }),
     gauge("kafka_controller_kafkacontroller_activebrokercount", BROKER_LABELS, "Brokers that are up", |seen, out| {
-        controller(seen, out, seen.report.brokers.iter().filter(is_up).count());
+        write_controller_value(seen, out, seen.report.brokers.iter().filter(is_up).count());
     }),
     gauge(
         "kafka_controller_kafkacontroller_fencedbrokercount",
         BROKER_LABELS,
         "Brokers that are not up",
         |seen, out| {
-            controller(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
+            write_controller_value(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
         },
     ),
     gauge(
@@ -391,7 +399,7 @@ pub static METRICS: &[Metric] = &[
         |seen, out| {
             let preferred = |one: &PartitionReport| one.replicas.first().map(|replica| replica.broker);
             let others = seen.report.partitions.iter().filter(|one| one.leader != preferred(one));
-            controller(seen, out, others.count());
+            write_controller_value(seen, out, others.count());
         },
     ),
 ];
@@ -406,7 +414,7 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
         // Writing into a string cannot fail.
         let _ = writeln!(page, "# HELP {} {}\n# TYPE {} {kind}", metric.name, metric.help, metric.name);
         let head = page.len();
-        (metric.write)(&source, &mut SampleWriter { page: &mut page, metric });
+        (metric.write)(&source, &mut MetricSampleWriter { page: &mut page, metric });
         if page.len() == head {
             // No value is known.
             page.truncate(begin);
@@ -418,7 +426,7 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::cluster_api::{GroupReport, MemberReport, OffsetReport, ReplicaReport};
+    use kafkarium_observer::cluster_api::{CommittedOffsetReport, GroupMemberReport, GroupReport, ReplicaReport};
     use std::sync::Arc;
 
     fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionReport {
@@ -451,7 +459,7 @@ mod tests {
     }
 
     fn report() -> ClusterReport {
-        let offset = OffsetReport {
+        let offset = CommittedOffsetReport {
             topic: Arc::from("orders"),
             partition: 0,
             committed: 4,
@@ -459,7 +467,7 @@ mod tests {
             lag: Some(6),
         };
         let member =
-            MemberReport { id: Arc::from("m"), client: Arc::from("c"), host: Arc::from("h"), owns: Vec::new() };
+            GroupMemberReport { id: Arc::from("m"), client: Arc::from("c"), host: Arc::from("h"), owns: Vec::new() };
         let group = GroupReport {
             name: Arc::from("a \"quoted\"\\\ngroup"),
             state: "Stable",
@@ -493,7 +501,7 @@ mod tests {
         assert_eq!(
             values(&page, "kafka_topic_partition_leader"),
             [r#"{partition="0",topic="orders"} 2"#],
-            "nobody is no number"
+            "a missing leader has no sample"
         );
         assert_eq!(
             values(&page, "kafka_server_replicamanager_underminisrpartitioncount"),
@@ -515,12 +523,12 @@ mod tests {
     }
 
     #[test]
-    fn every_metric_has_a_name_of_its_own_that_prometheus_takes() {
+    fn every_metric_has_a_unique_valid_name() {
         let mut names: Vec<&str> = METRICS.iter().map(|metric| metric.name).collect();
         names.sort_unstable();
         assert!(names.windows(2).all(|pair| pair[0] != pair[1]));
         let is_counted = |name: &str| name.ends_with("_total") || name.ends_with("_count");
-        let is_counter = |metric: &Metric| is_counted(metric.name) == (metric.kind == MetricType::Counter);
+        let is_counter = |metric: &PrometheusMetric| is_counted(metric.name) == (metric.kind == MetricType::Counter);
         assert!(METRICS.iter().all(|metric| is_counter(metric) && !metric.help.contains(['\n', '\\'])));
     }
 }

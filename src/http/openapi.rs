@@ -6,7 +6,7 @@
 //! Not here: the endpoints, from which the document is derived (`routes`).
 #![expect(dead_code, reason = "only the schemas of the types are used")]
 
-use super::request::ErrorBody;
+use super::request::HttpErrorBody;
 use std::collections::BTreeMap;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ObjectBuilder, OpenApi, Ref, Type};
@@ -14,7 +14,7 @@ use utoipa::{Modify, ToResponse, ToSchema};
 
 /// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the cluster does not respond in time
 #[derive(ToResponse)]
-struct Refused(ErrorBody);
+struct Refused(HttpErrorBody);
 
 /// Adds the token, and the error response of each endpoint that needs it.
 pub(super) struct CommonParts;

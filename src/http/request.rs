@@ -24,14 +24,14 @@ pub(super) struct HttpError(pub(super) StatusCode, pub(super) String);
 /// The body of an error.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Problem)]
-pub(super) struct ErrorBody {
+pub(super) struct HttpErrorBody {
     /// The reason as a sentence.
     error: String,
 }
 
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
-        (self.0, Json(ErrorBody { error: self.1 })).into_response()
+        (self.0, Json(HttpErrorBody { error: self.1 })).into_response()
     }
 }
 
@@ -73,8 +73,9 @@ impl QueryParams {
 /// # Errors
 /// If it is longer than `length_max` bytes, takes too long, or does not come to its end.
 pub(super) async fn read_body(request: Request, length_max: usize) -> Result<Bytes, HttpError> {
-    let late = |_| HttpError(StatusCode::REQUEST_TIMEOUT, "the request did not come to its end".to_owned());
-    let body = tokio::time::timeout(BODY_TIMEOUT, to_bytes(request.into_body(), length_max)).await.map_err(late)?;
+    let timed_out = |_| HttpError(StatusCode::REQUEST_TIMEOUT, "the request did not come to its end".to_owned());
+    let body =
+        tokio::time::timeout(BODY_TIMEOUT, to_bytes(request.into_body(), length_max)).await.map_err(timed_out)?;
     body.map_err(|error| match error.into_inner() {
         error if error.is::<LengthLimitError>() => {
             HttpError(StatusCode::PAYLOAD_TOO_LARGE, format!("a request has at most {length_max} bytes"))

@@ -5,25 +5,25 @@
 //!
 //! Not here: connections (`server`), access control (`guard`), metrics (`metrics`).
 
-use super::command::{self, CommandBody};
-use super::events::{EventHub, StreamStart};
-use super::guard::AccessGuard;
+use super::command::{self, CommandRequestBody};
+use super::events::{EventBroadcaster, EventStreamStart};
+use super::guard::HttpAccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
 use super::openapi::{CommonParts, StatusSchema};
-use super::request::{ErrorBody, HttpError, QueryParams};
+use super::request::{HttpError, HttpErrorBody, QueryParams};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
-use kafkarium_command::{Command, JsonReply, PipelineRecordsArgs, Reply};
+use kafkarium_command::{Command, CommandReplyJson, PipelineRecordsArgs, Reply};
 use kafkarium_observer::cluster_api::{
     BrokerReport, ClusterApi, ClusterReport, GroupReport, NameFilter, PartitionReport, ReportScope, TopicLedger,
     TopicReport,
 };
-use kafkarium_observer::view::{LedgerView, Pipelines};
+use kafkarium_observer::view::{LedgerView, PipelineGraph};
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -38,22 +38,22 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) type ReportRequest = (ReportScope, oneshot::Sender<Arc<ClusterReport>>);
 
 /// The state of all handlers.
-pub(super) struct ApiState {
+pub(super) struct HttpApiState {
     pub(super) api: Arc<dyn ClusterApi>,
-    pub(super) events: Arc<EventHub>,
+    pub(super) events: Arc<EventBroadcaster>,
     pub(super) commands: Arc<Semaphore>,
     pub(super) report_requests: mpsc::Sender<ReportRequest>,
     pub(super) watermarks: Mutex<WatermarkHistory>,
 }
 
 type HandlerResult<T = Response> = Result<T, HttpError>;
-type SharedState = State<Arc<ApiState>>;
+type SharedApiState = State<Arc<HttpApiState>>;
 
 fn unavailable_error<E>(_: E) -> HttpError {
     HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster does not say how it is".to_owned())
 }
 
-impl ApiState {
+impl HttpApiState {
     /// Returns a report that began after this call.
     async fn report(&self, scope: ReportScope) -> HandlerResult<Arc<ClusterReport>> {
         let (sender, receiver) = oneshot::channel();
@@ -75,13 +75,13 @@ impl ApiState {
 /// Runs a command of the command language, and answers when it has ended.
 ///
 /// The response is that of `kafkarium ctl --output json`; `ok` and `exit_code` say whether the command succeeded.
-#[utoipa::path(post, path = "/command", operation_id = "command", request_body = CommandBody, responses(
-    (status = 200, description = "The result of the command", body = JsonReply),
-    (status = "4XX", description = "The request is invalid", body = ErrorBody),
-    (status = 503, description = "Too many commands are running", body = ErrorBody),
+#[utoipa::path(post, path = "/command", operation_id = "command", request_body = CommandRequestBody, responses(
+    (status = 200, description = "The result of the command", body = CommandReplyJson),
+    (status = "4XX", description = "The request is invalid", body = HttpErrorBody),
+    (status = 503, description = "Too many commands are running", body = HttpErrorBody),
 ))]
-async fn command(State(service): SharedState, request: Request) -> HandlerResult<Json<JsonReply>> {
-    command::run(Arc::clone(&service.api), &service.commands, request).await.map(Json)
+async fn post_command(State(service): SharedApiState, request: Request) -> HandlerResult<Json<CommandReplyJson>> {
+    command::run_command(Arc::clone(&service.api), &service.commands, request).await.map(Json)
 }
 
 /// The state of the cluster: brokers, partitions, faults and records.
@@ -89,7 +89,7 @@ async fn command(State(service): SharedState, request: Request) -> HandlerResult
 /// The `data` of the command `status`.
 #[utoipa::path(get, path = "/status", operation_id = "status",
     responses((status = 200, description = "The state", body = StatusSchema)))]
-async fn status(State(service): SharedState) -> HandlerResult<Json<Value>> {
+async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
     reply_data(service.call_api(|api| api.execute(Command::Status)).await?)
 }
 
@@ -104,8 +104,8 @@ fn reply_data(reply: Reply) -> HandlerResult<Json<Value>> {
 ///
 /// The `data` of the command `pipelines`.
 #[utoipa::path(get, path = "/pipelines", operation_id = "pipelines",
-    responses((status = 200, description = "The applications and topics", body = Pipelines)))]
-async fn pipelines(State(service): SharedState) -> HandlerResult<Json<Value>> {
+    responses((status = 200, description = "The applications and topics", body = PipelineGraph)))]
+async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
     let command = Command::Pipelines { name: None, tapping: PipelineRecordsArgs::default() };
     reply_data(service.call_api(|api| api.execute(command)).await?)
 }
@@ -113,23 +113,23 @@ async fn pipelines(State(service): SharedState) -> HandlerResult<Json<Value>> {
 /// All brokers, ordered by id.
 #[utoipa::path(get, path = "/brokers", operation_id = "brokers",
     responses((status = 200, description = "The brokers", body = [BrokerReport])))]
-async fn brokers(State(service): SharedState) -> HandlerResult {
+async fn get_brokers(State(service): SharedApiState) -> HandlerResult {
     Ok(Json(&service.report(ReportScope::BROKERS).await?.brokers).into_response())
 }
 
 /// All topics, ordered by name.
 #[utoipa::path(get, path = "/topics", operation_id = "topics",
     responses((status = 200, description = "The topics", body = [TopicReport])))]
-async fn topics(State(service): SharedState) -> HandlerResult<Json<Vec<TopicReport>>> {
+async fn get_topics(State(service): SharedApiState) -> HandlerResult<Json<Vec<TopicReport>>> {
     Ok(Json(service.report(partition_scope(None)).await?.topics()))
 }
 
 /// The partitions of one topic, or of all, and no groups.
 fn partition_scope(topic: Option<&str>) -> ReportScope {
-    ReportScope { partitions: choice_of(topic), groups: NameFilter::None }
+    ReportScope { partitions: name_filter(topic), groups: NameFilter::None }
 }
 
-fn choice_of(name: Option<&str>) -> NameFilter {
+fn name_filter(name: Option<&str>) -> NameFilter {
     name.map_or(NameFilter::All, |name| NameFilter::One(name.to_owned()))
 }
 
@@ -137,7 +137,7 @@ fn choice_of(name: Option<&str>) -> NameFilter {
 #[utoipa::path(get, path = "/partitions", operation_id = "partitions",
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The partitions", body = [PartitionReport])))]
-async fn partitions(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult {
+async fn get_partitions(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
     let [topic] = query.only(["topic"])?;
     Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
@@ -146,9 +146,9 @@ async fn partitions(State(service): SharedState, query: Query<QueryParams>) -> H
 #[utoipa::path(get, path = "/groups", operation_id = "groups",
     params(("group" = Option<String>, Query, description = "Only the group with this name")),
     responses((status = 200, description = "The groups", body = [GroupReport])))]
-async fn groups(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult {
+async fn get_groups(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
     let [group] = query.only(["group"])?;
-    let report = service.report(ReportScope { partitions: NameFilter::None, groups: choice_of(group) }).await?;
+    let report = service.report(ReportScope { partitions: NameFilter::None, groups: name_filter(group) }).await?;
     Ok(Json(&report.groups).into_response())
 }
 
@@ -173,7 +173,7 @@ struct LedgerResponse {
 #[utoipa::path(get, path = "/ledger", operation_id = "ledger",
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The ledger", body = LedgerResponse)))]
-async fn ledger(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult<Json<LedgerResponse>> {
+async fn get_ledger(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult<Json<LedgerResponse>> {
     let [topic] = query.only(["topic"])?;
     let own = service.report(ReportScope::BROKERS).await?.ledger;
     let topics = service.call_api(|api| api.ledger()).await?;
@@ -194,15 +194,15 @@ async fn ledger(State(service): SharedState, query: Query<QueryParams>) -> Handl
         ("after" = Option<String>, Query, description = "Begin after the event with this id, like the header `Last-Event-ID`"),
     ),
     responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
-async fn events(State(service): SharedState, query: Query<QueryParams>, headers: HeaderMap) -> HandlerResult {
+async fn get_events(State(service): SharedApiState, query: Query<QueryParams>, headers: HeaderMap) -> HandlerResult {
     let [from_ms, after] = query.only(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
         (Some(id), _) => service.events.parse_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
-        (None, Some(at_ms)) => StreamStart::Moment(at_ms),
-        (None, None) => StreamStart::Now,
+        (None, Some(at_ms)) => EventStreamStart::Moment(at_ms),
+        (None, None) => EventStreamStart::Now,
     };
     Ok(Arc::clone(&service.events).subscribe(from))
 }
@@ -210,9 +210,9 @@ async fn events(State(service): SharedState, query: Query<QueryParams>, headers:
 /// A recording of the last ten minutes, as a file for `kafkarium open`.
 #[utoipa::path(get, path = "/recording", operation_id = "recording", responses(
     (status = 200, description = "The recording", content_type = "application/octet-stream"),
-    (status = 404, description = "The reason why there is no recording", body = ErrorBody),
+    (status = 404, description = "The reason why there is no recording", body = HttpErrorBody),
 ))]
-async fn recording(State(service): SharedState) -> HandlerResult {
+async fn get_recording(State(service): SharedApiState) -> HandlerResult {
     let file = service.call_api(|api| api.recording()).await?;
     let file = file.map_err(|reason| HttpError(StatusCode::NOT_FOUND, reason))?;
     Ok(([(header::CONTENT_DISPOSITION, "attachment; filename=\"cluster.krec\"")], file).into_response())
@@ -221,7 +221,7 @@ async fn recording(State(service): SharedState) -> HandlerResult {
 /// Metrics for Prometheus.
 #[utoipa::path(get, path = "/metrics", operation_id = "metrics",
     responses((status = 200, description = "Prometheus' text format", body = String)))]
-async fn metrics(State(service): SharedState) -> HandlerResult {
+async fn get_metrics(State(service): SharedApiState) -> HandlerResult {
     let report = service.report(ReportScope::default()).await?;
     let page = {
         let mut watermarks = service.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
@@ -234,16 +234,16 @@ async fn metrics(State(service): SharedState) -> HandlerResult {
 /// Whether the program responds.
 #[utoipa::path(get, path = "/healthz", operation_id = "healthz", security(),
     responses((status = 200, description = "It responds", body = String)))]
-async fn healthz() -> &'static str {
+async fn get_healthz() -> &'static str {
     "ok\n"
 }
 
 /// Whether a produce request with `acks=all` would succeed.
 #[utoipa::path(get, path = "/readyz", operation_id = "readyz", security(), responses(
     (status = 200, description = "The cluster is ready", body = String),
-    (status = 503, description = "The reason why the cluster is not ready", body = ErrorBody),
+    (status = 503, description = "The reason why the cluster is not ready", body = HttpErrorBody),
 ))]
-async fn readyz(State(service): SharedState) -> HandlerResult<&'static str> {
+async fn get_readyz(State(service): SharedApiState) -> HandlerResult<&'static str> {
     match service.call_api(|api| api.check_ready()).await? {
         Ok(()) => Ok("ok\n"),
         Err(reason) => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
@@ -258,7 +258,10 @@ async fn readyz(State(service): SharedState) -> HandlerResult<&'static str> {
     ),
     servers((url = "http://127.0.0.1:9308", description = "The default address of `--http`")),
     security((), ("token" = [])),
-    paths(command, status, pipelines, brokers, topics, partitions, groups, ledger, events, recording, metrics, healthz, readyz),
+    paths(
+        post_command, get_status, get_pipelines, get_brokers, get_topics, get_partitions, get_groups, get_ledger, get_events,
+        get_recording, get_metrics, get_healthz, get_readyz,
+    ),
     modifiers(&CommonParts),
 )]
 struct ApiDoc;
@@ -303,41 +306,41 @@ async fn method_not_allowed(allowed: &str) -> HttpError {
 }
 
 /// Refuses requests without access, and keeps browsers from storing the other responses or guessing their type.
-async fn check_access(State(guard): State<AccessGuard>, request: Request, next: Next) -> HandlerResult {
+async fn check_access(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> HandlerResult {
     guard.check(request.headers())?;
     let headers = [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
     Ok((headers, next.run(request).await).into_response())
 }
 
 /// Paths and their handlers, as a list that a test compares with the OpenAPI document.
-type Routes = Vec<(&'static str, MethodRouter<Arc<ApiState>>)>;
+type Routes = Vec<(&'static str, MethodRouter<Arc<HttpApiState>>)>;
 
 /// Endpoints that need the token, if there is one.
 fn guarded_routes() -> Routes {
     vec![
         ("/", get(index)),
-        ("/command", post(command).fallback(|| method_not_allowed("POST"))),
-        ("/status", get(status)),
-        ("/pipelines", get(pipelines)),
-        ("/brokers", get(brokers)),
-        ("/topics", get(topics)),
-        ("/partitions", get(partitions)),
-        ("/groups", get(groups)),
-        ("/ledger", get(ledger)),
-        ("/events", get(events)),
-        ("/recording", get(recording)),
-        ("/metrics", get(metrics)),
+        ("/command", post(post_command).fallback(|| method_not_allowed("POST"))),
+        ("/status", get(get_status)),
+        ("/pipelines", get(get_pipelines)),
+        ("/brokers", get(get_brokers)),
+        ("/topics", get(get_topics)),
+        ("/partitions", get(get_partitions)),
+        ("/groups", get(get_groups)),
+        ("/ledger", get(get_ledger)),
+        ("/events", get(get_events)),
+        ("/recording", get(get_recording)),
+        ("/metrics", get(get_metrics)),
         ("/openapi.json", get(openapi)),
     ]
 }
 
 /// The health checks, which need no token.
 fn public_routes() -> Routes {
-    vec![("/healthz", get(healthz)), ("/readyz", get(readyz))]
+    vec![("/healthz", get(get_healthz)), ("/readyz", get(get_readyz))]
 }
 
 /// All endpoints of a cluster.
-pub(super) fn router(state: ApiState, guard: AccessGuard) -> Router {
+pub(super) fn router(state: HttpApiState, guard: HttpAccessGuard) -> Router {
     let state = Arc::new(state);
     let to_router = |routes: Routes| -> Router {
         let router = routes.into_iter().fold(Router::new(), |router, (path, handlers)| router.route(path, handlers));

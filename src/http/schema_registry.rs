@@ -7,7 +7,7 @@
 //!
 //! Not here: the registry itself (`kafkarium_schemas`).
 
-use super::guard::AccessGuard;
+use super::guard::HttpAccessGuard;
 use super::request::{HttpError, QueryParams, read_body};
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Path, Query, Request, State};
@@ -18,17 +18,17 @@ use axum::routing::{get, post};
 use axum::{RequestExt, Router};
 use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
-    DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry, SchemaVersion,
-    SubjectConfig, policy_name,
+    LENIENT, RegisterSchemaRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry, SchemaVersion,
+    SoftDeleteFilter, SubjectConfig, policy_name,
 };
-use kafkarium_schemas::{CompatibilityLevel, Json, SchemaKind};
+use kafkarium_schemas::{CompatibilityLevel, Json, SchemaType};
 use serde::Deserialize;
 use std::sync::Arc;
 
 /// The registry's type of JSON.
 const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 /// The largest request, in bytes.
-const LENGTH_MAX: usize = 2 << 20;
+const BODY_BYTES_MAX: usize = 2 << 20;
 
 type HandlerResult<T = Json> = Result<T, RegistryError>;
 
@@ -64,28 +64,28 @@ struct PathParams {
 }
 
 /// The path parameters, the query and the body of a request.
-struct RegistryRequest {
+struct SchemaRegistryRequest {
     path_params: PathParams,
     query: QueryParams,
     /// Empty for `GET` and `DELETE`.
     json_body: Result<Bytes, HttpError>,
 }
 
-impl<S: Sync> FromRequest<S> for RegistryRequest {
+impl<S: Sync> FromRequest<S> for SchemaRegistryRequest {
     type Rejection = Response;
 
-    async fn from_request(mut request: Request, _: &S) -> Result<RegistryRequest, Response> {
+    async fn from_request(mut request: Request, _: &S) -> Result<SchemaRegistryRequest, Response> {
         let Path(path_params) = request
             .extract_parts::<Path<PathParams>>()
             .await
             .map_err(|_| error_response(400, "the path is no UTF-8 text"))?;
         let Query(query) =
             Query::try_from_uri(request.uri()).map_err(|error| error_response(400, error.body_text()))?;
-        Ok(RegistryRequest { path_params, query, json_body: read_body(request, LENGTH_MAX).await })
+        Ok(SchemaRegistryRequest { path_params, query, json_body: read_body(request, BODY_BYTES_MAX).await })
     }
 }
 
-impl RegistryRequest {
+impl SchemaRegistryRequest {
     /// The subject; empty for the settings of all.
     fn subject(&self) -> &str {
         &self.path_params.subject
@@ -96,7 +96,7 @@ impl RegistryRequest {
     }
 
     /// The schema's number.
-    fn id(&self) -> HandlerResult<i32> {
+    fn schema_id(&self) -> HandlerResult<i32> {
         let text = &self.path_params.id;
         text.parse().map_err(|_| registry_error(404, format!("{text} is no schema's number")))
     }
@@ -117,15 +117,15 @@ impl RegistryRequest {
         self.query.values(name).next()
     }
 
-    fn flag(&self, name: &str) -> bool {
+    fn bool_param(&self, name: &str) -> bool {
         self.param(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    fn deleted(&self) -> DeletedFilter {
-        match (self.flag("deletedOnly"), self.flag("deleted")) {
-            (true, _) => DeletedFilter::Only,
-            (false, true) => DeletedFilter::Include,
-            (false, false) => DeletedFilter::Exclude,
+    fn deleted_filter(&self) -> SoftDeleteFilter {
+        match (self.bool_param("deletedOnly"), self.bool_param("deleted")) {
+            (true, _) => SoftDeleteFilter::Only,
+            (false, true) => SoftDeleteFilter::Include,
+            (false, false) => SoftDeleteFilter::Exclude,
         }
     }
 
@@ -148,165 +148,168 @@ fn parse_version(text: &str) -> HandlerResult<Option<i32>> {
 }
 
 /// A version as the registry returns it.
-fn version_json(subject: &str, version: i32, it: &SchemaVersion) -> Json {
+fn version_json(subject: &str, version: i32, entry: &SchemaVersion) -> Json {
     let mut fields = vec![("subject".to_owned(), subject.into()), ("version".to_owned(), version.into())];
-    fields.push(("id".to_owned(), it.id.into()));
-    fields.extend(it.source.json_fields());
-    if it.is_deleted {
+    fields.push(("id".to_owned(), entry.id.into()));
+    fields.extend(entry.source.json_fields());
+    if entry.is_deleted {
         fields.push(("deleted".to_owned(), true.into()));
     }
     Json::Object(fields)
 }
 
-fn subjects(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let prefix = request.param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
-    registry.query(|state| Ok(request.paginate(state.subjects(prefix, request.deleted()))))
+    registry.query(|state| Ok(request.paginate(state.subjects(prefix, request.deleted_filter()))))
 }
 
-fn lookup_schema(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let (subject, registration) =
-        (request.subject(), RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?);
+        (request.subject(), RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?);
     registry.query(|state| {
-        state.versions(subject, request.deleted())?;
+        state.versions(subject, request.deleted_filter())?;
         let sorts = registration.normalize || state.effective_config(subject).normalize;
-        let find = |mut registration: RegisterRequest| {
-            state.parse(&mut registration.source, sorts)?;
-            Ok(state.find_version(subject, &registration.source, request.flag("deleted")))
+        let find = |mut registration: RegisterSchemaRequest| {
+            state.parse_schema(&mut registration.source, sorts)?;
+            Ok(state.find_version(subject, &registration.source, request.bool_param("deleted")))
         };
         // A schema without metadata of its own has that of the version before.
-        let last = state.version(subject, None, false).ok().map(|(_, it)| &*it.source);
+        let last = state.version(subject, None, false).ok().map(|(_, entry)| &*entry.source);
         let found = match find(registration.clone())? {
             None => find(registration.inherit_from(last)?)?,
             found => found,
         };
-        let (version, it) = found.ok_or_else(|| registry_error(40403, format!("{subject} has no such schema")))?;
-        Ok(version_json(subject, version, it))
+        let (version, entry) = found.ok_or_else(|| registry_error(40403, format!("{subject} has no such schema")))?;
+        Ok(version_json(subject, version, entry))
     })
 }
 
-fn delete_subject(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    registry.update(|state| state.delete_subject(request.subject(), request.flag("permanent"))).map(Json::list)
+fn delete_subject(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    registry.update(|state| state.delete_subject(request.subject(), request.bool_param("permanent"))).map(Json::list)
 }
 
-fn versions(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     registry.query(|state| {
-        let versions = state.versions(request.subject(), request.deleted())?;
+        let versions = state.versions(request.subject(), request.deleted_filter())?;
         Ok(request.paginate(versions.into_iter().map(|(version, _)| version)))
     })
 }
 
-fn register(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn register(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     if request.subject().chars().any(char::is_control) {
         return Err(registry_error(42208, "a subject's name has no control characters"));
     }
-    let registration = RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?;
-    let (version, it) = registry.update(|state| state.register(request.subject(), registration))?;
-    let mut fields = vec![("id".to_owned(), it.id.into()), ("version".to_owned(), version.into())];
+    let registration = RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
+    let (version, entry) = registry.update(|state| state.register(request.subject(), registration))?;
+    let mut fields = vec![("id".to_owned(), entry.id.into()), ("version".to_owned(), version.into())];
     // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
-    let is_included = |(name, _): &(String, Json)| name != "schema" || it.source.kind != SchemaKind::Protobuf;
-    fields.extend(it.source.json_fields().into_iter().filter(is_included));
+    let is_included = |(name, _): &(String, Json)| name != "schema" || entry.source.kind != SchemaType::Protobuf;
+    fields.extend(entry.source.json_fields().into_iter().filter(is_included));
     Ok(Json::Object(fields))
 }
 
-fn version(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
     registry.query(|state| {
-        let (version, it) = state.version(request.subject(), version, request.flag("deleted"))?;
-        let source = state.format_schema(&it.source, request.param("format"))?;
-        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..it.clone() }))
+        let (version, entry) = state.version(request.subject(), version, request.bool_param("deleted"))?;
+        let source = state.format_schema(&entry.source, request.param("format"))?;
+        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
     })
 }
 
-fn version_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<String> {
+fn version_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
     let version = request.version()?;
-    registry
-        .query(|state| Ok(state.version(request.subject(), version, request.flag("deleted"))?.1.source.schema.clone()))
+    registry.query(|state| {
+        Ok(state.version(request.subject(), version, request.bool_param("deleted"))?.1.source.schema.clone())
+    })
 }
 
 /// The latest version whose metadata has all requested properties: `?key=owner&value=billing`.
-fn version_by_metadata(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn version_by_metadata(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let pairs: Vec<(&str, &str)> = request.query.values("key").zip(request.query.values("value")).collect();
     registry.query(|state| {
-        let (version, it) = state.version_with_metadata(request.subject(), &pairs, request.flag("deleted"))?;
-        let source = state.format_schema(&it.source, request.param("format"))?;
-        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..it.clone() }))
+        let (version, entry) = state.version_with_metadata(request.subject(), &pairs, request.bool_param("deleted"))?;
+        let source = state.format_schema(&entry.source, request.param("format"))?;
+        Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
     })
 }
 
-fn referrers(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn referenced_by(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
     registry.query(|state| {
         let (version, _) = state.version(request.subject(), version, true)?;
-        Ok(request.paginate(state.referrers(request.subject(), version, request.flag("deleted")).into_iter()))
+        Ok(request
+            .paginate(state.referencing_ids(request.subject(), version, request.bool_param("deleted")).into_iter()))
     })
 }
 
-fn delete_version(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn delete_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
-    let deleted = registry.update(|state| state.delete_version(request.subject(), version, request.flag("permanent")));
+    let deleted =
+        registry.update(|state| state.delete_version(request.subject(), version, request.bool_param("permanent")));
     deleted.map(Json::from)
 }
 
-fn schemas(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let (deleted, prefix) = (request.deleted(), request.param("subjectPrefix").unwrap_or_default());
+fn schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let (deleted, prefix) = (request.deleted_filter(), request.param("subjectPrefix").unwrap_or_default());
     registry.query(|state| {
         let mut found = Vec::new();
         for subject in state.subjects(prefix, deleted) {
             let versions = state.versions(subject, deleted)?;
-            let first = if request.flag("latestOnly") { versions.len().saturating_sub(1) } else { 0 };
-            found.extend(versions[first..].iter().map(|(version, it)| version_json(subject, *version, it)));
+            let first = if request.bool_param("latestOnly") { versions.len().saturating_sub(1) } else { 0 };
+            found.extend(versions[first..].iter().map(|(version, entry)| version_json(subject, *version, entry)));
         }
         Ok(request.paginate(found.into_iter()))
     })
 }
 
-fn types(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
-    Ok(Json::list(SchemaKind::ALL.map(SchemaKind::name)))
+fn schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+    Ok(Json::list(SchemaType::ALL.map(SchemaType::name)))
 }
 
-fn schema(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let id = request.id()?;
+fn schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let id = request.schema_id()?;
     registry.query(|state| {
         let mut fields = state.format_schema(state.schema(id)?, request.param("format"))?.json_fields();
-        if request.flag("fetchMaxId") {
+        if request.bool_param("fetchMaxId") {
             fields.push(("maxId".to_owned(), state.last_id().into()));
         }
         Ok(Json::Object(fields))
     })
 }
 
-fn schema_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<String> {
-    let id = request.id()?;
+fn schema_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
+    let id = request.schema_id()?;
     registry.query(|state| Ok(state.schema(id)?.schema.clone()))
 }
 
-fn schema_subjects(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let id = request.id()?;
+fn schema_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let id = request.schema_id()?;
     registry.query(|state| {
         state.schema(id)?;
         let mut subjects: Vec<&str> =
-            state.versions_of(id, request.flag("deleted")).map(|(subject, _)| subject).collect();
+            state.versions_of(id, request.bool_param("deleted")).map(|(subject, _)| subject).collect();
         subjects.dedup();
         Ok(request.paginate(subjects.into_iter()))
     })
 }
 
-fn schema_versions(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let id = request.id()?;
+fn schema_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let id = request.schema_id()?;
     registry.query(|state| {
         state.schema(id)?;
         let to_json =
             |(subject, version): (&str, i32)| Json::object([("subject", subject.into()), ("version", version.into())]);
-        Ok(request.paginate(state.versions_of(id, request.flag("deleted")).map(to_json)))
+        Ok(request.paginate(state.versions_of(id, request.bool_param("deleted")).map(to_json)))
     })
 }
 
 /// Whether a schema is compatible with a subject, or with one of its versions.
-fn check_compatibility(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn check_compatibility(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = (!request.path_params.version.is_empty()).then(|| request.version()).transpose()?;
     let subject = request.subject();
     let mut registration =
-        RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?.inherit_from(None)?;
+        RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?.inherit_from(None)?;
     let against = registry.query(|state: &RegistryState| {
         let only = match version {
             // Every schema is compatible with a new subject.
@@ -314,13 +317,13 @@ fn check_compatibility(registry: &SchemaRegistry, request: &RegistryRequest) -> 
             Some(Some(version)) => Some(state.version(subject, Some(version), false)?.0),
             None => None,
         };
-        let new = state.parse(&mut registration.source, registration.normalize)?;
+        let new = state.parse_schema(&mut registration.source, registration.normalize)?;
         state.check_compatibility(subject, &new, only)
     });
     let (is_verbose, against) = (
-        request.flag("verbose"),
+        request.bool_param("verbose"),
         match against {
-            Err(error) if error.code == 42201 && request.flag("verbose") => vec![error.message],
+            Err(error) if error.code == 42201 && request.bool_param("verbose") => vec![error.message],
             against => against?,
         },
     );
@@ -341,8 +344,8 @@ fn config_json(name: &str, config: SubjectConfig) -> Json {
     Json::Object(fields)
 }
 
-fn config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let (subject, or_all) = (request.subject(), request.flag("defaultToGlobal"));
+fn config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let (subject, or_all) = (request.subject(), request.bool_param("defaultToGlobal"));
     registry.query(|state| {
         let own = state.config(subject);
         if own.is_none() && !or_all && !subject.is_empty() {
@@ -368,7 +371,7 @@ const UNSUPPORTED_CONFIGS: [&str; 8] = [
     "validateRules",
 ];
 
-fn set_config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let body = request.json_body()?;
     if let Some(name) = UNSUPPORTED_CONFIGS.iter().find(|name| body.get(name).is_some_and(|value| *value != Json::Null))
     {
@@ -394,7 +397,7 @@ fn set_config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerRe
     Ok(config_json("compatibility", config))
 }
 
-fn delete_config(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn delete_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let config = registry.update(|state| state.delete_config(request.subject()))?;
     Ok(config_json("compatibilityLevel", config))
 }
@@ -403,49 +406,51 @@ fn mode_json(mode: RegistryMode) -> Json {
     Json::object([("mode", mode.name().into())])
 }
 
-fn mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let subject = request.subject();
     registry.query(|state| match state.mode(subject) {
         Some(mode) => Ok(mode_json(mode)),
-        None if request.flag("defaultToGlobal") || subject.is_empty() => Ok(mode_json(state.effective_mode(subject))),
+        None if request.bool_param("defaultToGlobal") || subject.is_empty() => {
+            Ok(mode_json(state.effective_mode(subject)))
+        }
         None => Err(registry_error(40409, format!("{subject} has no mode of its own"))),
     })
 }
 
-fn set_mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn set_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let body = request.json_body()?;
     let name = body.get_str("mode").unwrap_or_default();
-    registry.update(|state| state.set_mode(request.subject(), name, request.flag("force"))).map(mode_json)
+    registry.update(|state| state.set_mode(request.subject(), name, request.bool_param("force"))).map(mode_json)
 }
 
-fn delete_mode(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
+fn delete_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     registry.update(|state| state.delete_mode(request.subject())).map(mode_json)
 }
 
-fn index(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+fn index(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::object([]))
 }
 
 /// Which program answers, and for which cluster.
-fn server_id(registry: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+fn server_id(registry: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     let clusters =
         [("kafka-cluster", registry.cluster_id()?.into()), ("schema-registry-cluster", "schema-registry".into())];
     let scope = Json::object([("path", Json::List(Vec::new())), ("clusters", Json::object(clusters))]);
     Ok(Json::object([("scope", scope), ("id", "".into())]))
 }
 
-fn server_version(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+fn server_version(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::object([("version", env!("CARGO_PKG_VERSION").into()), ("commitId", "".into())]))
 }
 
-fn contexts(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
+fn contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::list(["."]))
 }
 
 /// Makes a handler that runs `work` on a thread of its own, because it may wait for brokers.
 fn blocking<T: ToString + 'static>(
-    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult<T>,
-) -> impl Fn(State<Arc<SchemaRegistry>>, RegistryRequest) -> BoxFuture<'static, Response> + Clone {
+    work: fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerResult<T>,
+) -> impl Fn(State<Arc<SchemaRegistry>>, SchemaRegistryRequest) -> BoxFuture<'static, Response> + Clone {
     move |State(registry), request| {
         let task = tokio::task::spawn_blocking(move || work(&registry, &request).map(|body| body.to_string()));
         Box::pin(async {
@@ -459,7 +464,7 @@ async fn not_found() -> Response {
 }
 
 /// Refuses requests without access, and paths with an empty part, which the router would take for a parameter.
-async fn check_request(State(guard): State<AccessGuard>, request: Request, next: Next) -> Response {
+async fn check_request(State(guard): State<HttpAccessGuard>, request: Request, next: Next) -> Response {
     match guard.check(request.headers()) {
         Err(HttpError(status, reason)) => error_response(status.as_u16().into(), reason),
         Ok(()) if request.uri().path().contains("//") => not_found().await,
@@ -468,7 +473,7 @@ async fn check_request(State(guard): State<AccessGuard>, request: Request, next:
 }
 
 /// All endpoints of a schema registry.
-pub(super) fn router(registry: Arc<SchemaRegistry>, guard: AccessGuard) -> Router {
+pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> Router {
     let config = get(blocking(config)).put(blocking(set_config)).delete(blocking(delete_config));
     let mode = get(blocking(mode)).put(blocking(set_mode)).delete(blocking(delete_mode));
     let routes = Router::new()
@@ -479,9 +484,9 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: AccessGuard) -> Route
         .route("/subjects/{subject}/versions", get(blocking(versions)).post(blocking(register)))
         .route("/subjects/{subject}/versions/{version}", get(blocking(version)).delete(blocking(delete_version)))
         .route("/subjects/{subject}/versions/{version}/schema", get(blocking(version_text)))
-        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking(referrers)))
+        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking(referenced_by)))
         .route("/schemas", get(blocking(schemas)))
-        .route("/schemas/types", get(blocking(types)))
+        .route("/schemas/types", get(blocking(schema_types)))
         .route("/schemas/ids/{id}", get(blocking(schema)))
         .route("/schemas/ids/{id}/schema", get(blocking(schema_text)))
         .route("/schemas/ids/{id}/subjects", get(blocking(schema_subjects)))

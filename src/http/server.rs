@@ -7,9 +7,9 @@
 //! Not here: the responses (`routes`).
 
 use super::command::CONCURRENT_COMMANDS_MAX;
-use super::events::EventHub;
-use super::guard::AccessGuard;
-use super::routes::{self, ApiState, ReportRequest};
+use super::events::EventBroadcaster;
+use super::guard::HttpAccessGuard;
+use super::routes::{self, HttpApiState, ReportRequest};
 use super::schema_registry;
 use axum::Router;
 use hyper::server::conn::http1;
@@ -64,15 +64,15 @@ impl HttpServer {
     ) -> io::Result<HttpServer> {
         let runtime = runtime(CONCURRENT_COMMANDS_MAX + 8)?;
         let (report_requests, requests) = mpsc::channel(REPORT_REQUESTS_MAX);
-        let events = Arc::new(EventHub::default());
+        let events = Arc::new(EventBroadcaster::default());
         runtime.spawn(Arc::clone(&events).poll_cluster(Arc::clone(&api)));
         runtime.spawn(serve_reports(Arc::clone(&api), requests));
         let connections_max = api.max_connections();
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
-        let state = ApiState { api, events, commands, report_requests, watermarks: Default::default() };
-        let router = routes::router(state, AccessGuard::new(token));
-        let server = HttpServer::run(runtime, listener, tls, router, connections_max)?;
+        let state = HttpApiState { api, events, commands, report_requests, watermarks: Default::default() };
+        let router = routes::router(state, HttpAccessGuard::new(token));
+        let server = HttpServer::spawn(runtime, listener, tls, router, connections_max)?;
         cluster.set_http_url(&server.url());
         Ok(server)
     }
@@ -87,11 +87,11 @@ impl HttpServer {
         token: Option<&Secret>,
         registry: Arc<SchemaRegistry>,
     ) -> io::Result<HttpServer> {
-        let router = schema_registry::router(registry, AccessGuard::new(token));
-        HttpServer::run(runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
+        let router = schema_registry::router(registry, HttpAccessGuard::new(token));
+        HttpServer::spawn(runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
     }
 
-    fn run(
+    fn spawn(
         runtime: Runtime,
         listener: TcpListener,
         tls: Option<Arc<ServerConfig>>,
@@ -102,8 +102,11 @@ impl HttpServer {
         let address = listener.local_addr()?;
         let (shutdown, shutdown_receiver) = oneshot::channel::<()>();
         let scheme = if tls.is_some() { "https" } else { "http" };
-        let acceptor =
-            Acceptor { router, tls: tls.map(TlsAcceptor::from), permits: Arc::new(Semaphore::new(connections_max)) };
+        let acceptor = HttpAcceptor {
+            router,
+            tls: tls.map(TlsAcceptor::from),
+            permits: Arc::new(Semaphore::new(connections_max)),
+        };
         let thread = std::thread::Builder::new()
             .name("http".to_owned())
             .spawn(move || serve(runtime, listener, &acceptor, shutdown_receiver))?;
@@ -142,14 +145,14 @@ fn runtime(waiting: usize) -> io::Result<Runtime> {
 }
 
 /// The state that new connections need.
-struct Acceptor {
+struct HttpAcceptor {
     router: Router,
     /// `None`: without encryption.
     tls: Option<TlsAcceptor>,
     permits: Arc<Semaphore>,
 }
 
-fn serve(runtime: Runtime, listener: TcpListener, acceptor: &Acceptor, shutdown_receiver: oneshot::Receiver<()>) {
+fn serve(runtime: Runtime, listener: TcpListener, acceptor: &HttpAcceptor, shutdown_receiver: oneshot::Receiver<()>) {
     runtime.block_on(async {
         let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
         tokio::select! {
@@ -161,7 +164,7 @@ fn serve(runtime: Runtime, listener: TcpListener, acceptor: &Acceptor, shutdown_
     runtime.shutdown_background();
 }
 
-async fn accept(listener: &tokio::net::TcpListener, acceptor: &Acceptor) {
+async fn accept(listener: &tokio::net::TcpListener, acceptor: &HttpAcceptor) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             // One connection failed, or too many files are open: retrying at once would keep a core busy.

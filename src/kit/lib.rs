@@ -24,12 +24,12 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-use kafkarium_cluster::control_socket::ControlServer;
+use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::listeners;
 use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, ListenerOptions};
-use kafkarium_command::values::Setting;
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ListenerOptions};
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_observer::cluster_api::{ClusterApi, NameFilter, ReportScope};
 use kafkarium_text::escape;
@@ -152,19 +152,19 @@ pub struct Builder {
 /// Methods do their work on a thread of their own. They panic if the operating system refuses that thread, and pass on its panics.
 pub struct Cluster {
     bootstrap: String,
-    /// The last fact of its start.
+    /// The id of the last event of its start.
     start_event: u64,
     has_error: AtomicBool,
-    /// Of the faults at random that it had.
+    /// The seeds of its random faults.
     seeds: Mutex<Vec<u64>>,
     /// `None` while it is dropped.
     running: Option<RunningCluster>,
 }
 
-/// What ends with a cluster, in this order.
+/// The parts of a running cluster, in the order in which they are dropped.
 struct RunningCluster {
-    /// Lets `kafkarium ctl` and `kafkarium attach` in, for who stops in a debugger.
-    control: Option<ControlServer>,
+    /// Serves `kafkarium ctl` and `kafkarium attach`, for tests that are stopped in a debugger.
+    control: Option<ControlSocketServer>,
     api: Arc<dyn ClusterApi>,
     live: LiveCluster,
 }
@@ -209,7 +209,7 @@ impl Builder {
 
     /// Sets a configuration of all brokers, with Kafka's name and unit: `.setting("log.retention.ms", 60_000)`. [`Builder::start`] checks it.
     pub fn setting(mut self, key: impl Into<String>, value: impl Display) -> Builder {
-        self.options.settings.push(Setting { key: key.into(), value: value.to_string() });
+        self.options.settings.push(KeyValueArg { key: key.into(), value: value.to_string() });
         self
     }
 
@@ -233,13 +233,13 @@ impl Builder {
         options.validate()?;
         let mut data = DataDir::open(&options.data_location)?;
         let socket = data.default_socket();
-        data.record_holder(Some(socket.clone()))?;
+        data.record_lock_owner(Some(socket.clone()))?;
         let live = LiveCluster::start(options, data)?;
         live.wait_ready(START_TIMEOUT)?;
         live.wait_for_leaders();
         live.create_users()?;
         // The test needs none, and the path of its folder may be too long for one.
-        let control = ControlServer::bind(&socket, live.control_api()).ok();
+        let control = ControlSocketServer::bind(&socket, live.control_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
         let (bootstrap, api) = (live.bootstrap_servers(), live.api());
         let running = Some(RunningCluster { control, api, live });
@@ -258,7 +258,7 @@ impl Cluster {
 
     /// Returns the default options, to change them before the start.
     pub fn builder() -> Builder {
-        let (data_location, durability) = (DataLocation::Ephemeral, Durability::Memory);
+        let (data_location, durability) = (DataDirLocation::Ephemeral, Durability::Memory);
         Builder { options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() } }
     }
 
@@ -436,7 +436,7 @@ impl Cluster {
         let mut version = 0;
         loop {
             let counts = api.ledger().unwrap_or_default().into_iter().find(|one| one.topic == topic);
-            // Nobody has written to it yet.
+            // No producer has written to it yet.
             let Some(counts) = counts else { return Ok(Ledger::default()) };
             if counts.unchecked == 0 {
                 return Ok(Ledger { acked: counts.acked, lost: counts.lost });
@@ -448,7 +448,7 @@ impl Cluster {
         }
     }
 
-    /// Remembers a refusal: a test that ends with `?` fails without a panic.
+    /// Records an error: a test that ends with `?` fails without a panic.
     fn record_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         self.has_error.fetch_or(result.is_err(), Ordering::Relaxed);
         result
@@ -465,7 +465,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         if thread::panicking() || self.has_error.load(Ordering::Relaxed) {
             // The test's runner keeps this for the report of a test that has failed.
-            eprintln!("What the cluster saw:\n{}", escape::controls(self.facts().join("\n").as_bytes()));
+            eprintln!("What the cluster saw:\n{}", escape::escape_controls(self.facts().join("\n").as_bytes()));
         }
         if thread::panicking() {
             let test = thread::current().name().unwrap_or("cluster").to_owned();
@@ -498,7 +498,7 @@ impl Fault<'_> {
 impl Drop for Fault<'_> {
     fn drop(&mut self) {
         if let Some(line) = self.end.take() {
-            // Its cluster tells at its end that something was refused.
+            // The cluster reports the error when it is dropped.
             let _ = self.cluster.run(&line);
         }
     }
@@ -516,7 +516,7 @@ impl Chaos<'_> {
     fn heal_and_join(&mut self) -> Result<(), Error> {
         let chaos_thread = self.chaos_thread.take().expect("it ends once");
         while !chaos_thread.is_finished() {
-            // It may not have begun yet, and then goes on after the first.
+            // It may not have begun yet, and then continues after the first.
             let _ = self.cluster.running().live.execute(parse_line("heal").expect("a command"));
             thread::sleep(POLL_INTERVAL);
         }
@@ -528,7 +528,7 @@ impl Chaos<'_> {
 impl Drop for Chaos<'_> {
     fn drop(&mut self) {
         if self.chaos_thread.is_some() {
-            // Its cluster tells at its end that it did not recover.
+            // The cluster reports a failed recovery when it is dropped.
             let _ = on_own_thread(|| self.heal_and_join());
         }
     }
@@ -545,18 +545,18 @@ fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
 }
 
 /// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
-fn recording_name(of: &str) -> String {
+fn recording_name(test_name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let is_plain = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
     let plain: String =
-        of.chars().map(|character| if is_plain(character) { character } else { '-' }).take(NAME_MAX).collect();
+        test_name.chars().map(|character| if is_plain(character) { character } else { '-' }).take(NAME_MAX).collect();
     let moment = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     format!("{plain}-{moment}-{}-{}.krec", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
 /// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
-fn on_own_thread<T: Send>(what: impl FnOnce() -> T + Send) -> T {
-    thread::scope(|scope| scope.spawn(what).join()).unwrap_or_else(|panic| resume_unwind(panic))
+fn on_own_thread<T: Send>(action: impl FnOnce() -> T + Send) -> T {
+    thread::scope(|scope| scope.spawn(action).join()).unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 /// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.

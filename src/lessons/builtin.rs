@@ -52,14 +52,14 @@ pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
 ];
 
 /// Old names of lessons that are now part of another one, and its name: they still work.
-pub const OLD_NAMES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-is-not-enough")];
+pub const LESSON_ALIASES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-is-not-enough")];
 
 /// Parses a shipped lesson, by its name or an old one; `None` if there is none.
 ///
 /// # Panics
 /// If it has an error, which a test prevents.
 pub fn parse_builtin(name: &str) -> Option<Lesson> {
-    let name = OLD_NAMES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
+    let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
     let (name, source) = BUILTIN_LESSONS.iter().find(|(known, _)| *known == name)?;
     let file = format!("demos/{name}.md");
     Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
@@ -74,7 +74,7 @@ pub fn lessons() -> &'static [Arc<Lesson>] {
 
 /// A shipped lesson, by its name or an old one.
 pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
-    let name = OLD_NAMES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
+    let name = LESSON_ALIASES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
     lessons().iter().find(|lesson| lesson.name == name)
 }
 
@@ -87,7 +87,7 @@ pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::lesson_model::ScenePart;
+    use kafkarium_observer::lesson_model::LessonPart;
     use std::collections::BTreeSet;
 
     #[test]
@@ -96,20 +96,20 @@ mod tests {
         let files = std::fs::read_dir(folder).expect("the folder of demos");
         let files = files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
         let files: BTreeSet<String> = files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
-        let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(OLD_NAMES.iter().map(|(old, _)| old));
+        let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(LESSON_ALIASES.iter().map(|(old, _)| old));
         let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
         assert_eq!(files, known);
         for (name, _) in BUILTIN_LESSONS {
             let parsed = parse_builtin(name).expect("it ships");
             let has_question =
-                parsed.scenes.iter().flat_map(|scene| &scene.parts).any(|part| matches!(part, ScenePart::Question(_)));
-            assert!(parsed.name == *name && has_question, "{name} asks nothing");
+                parsed.scenes.iter().flat_map(|scene| &scene.parts).any(|part| matches!(part, LessonPart::Question(_)));
+            assert!(parsed.name == *name && has_question, "{name} has no question");
         }
     }
 
     #[test]
     fn old_names_lead_to_lessons_and_every_level_begins_where_the_one_before_it_ends() {
-        for (old, now) in OLD_NAMES {
+        for (old, now) in LESSON_ALIASES {
             assert_eq!(parse_builtin(old).expect("it went into another").name, *now);
             assert_eq!(lesson(old).expect("it went into another").name, *now);
         }

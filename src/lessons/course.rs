@@ -5,7 +5,7 @@
 //! Not here: the presentation (`tui`).
 
 use super::builtin::lesson;
-use kafkarium_observer::lesson_model::{Lesson, QuizQuestion, ScenePart};
+use kafkarium_observer::lesson_model::{Lesson, LessonPart, QuizQuestion};
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Course {
@@ -22,12 +22,12 @@ pub struct Course {
 pub struct CourseItem {
     /// Its duration with a class, in minutes: longer than for a single reader.
     pub minutes: usize,
-    pub content: CourseContent,
+    pub content: CourseItemKind,
 }
 
 /// The content of a part of a course.
 #[derive(Debug, PartialEq, Eq)]
-pub enum CourseContent {
+pub enum CourseItemKind {
     Lesson {
         name: &'static str,
         /// The question to discuss, by its index in the lesson.
@@ -40,11 +40,11 @@ pub enum CourseContent {
 }
 
 const fn lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
-    CourseItem { minutes, content: CourseContent::Lesson { name, question, common_answer } }
+    CourseItem { minutes, content: CourseItemKind::Lesson { name, question, common_answer } }
 }
 
 const fn other_item(minutes: usize, text: &'static str) -> CourseItem {
-    CourseItem { minutes, content: CourseContent::Other(text) }
+    CourseItem { minutes, content: CourseItemKind::Other(text) }
 }
 
 /// All courses, the shortest first.
@@ -96,13 +96,13 @@ impl CourseItem {
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.
     pub fn lesson(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
-        let CourseContent::Lesson { name, question, common_answer } = self.content else { return None };
+        let CourseItemKind::Lesson { name, question, common_answer } = self.content else { return None };
         let found = lesson(name).expect("it ships");
         let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            ScenePart::Question(question_parts) => Some(question_parts),
-            ScenePart::Text(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => None,
+            LessonPart::Question(question_parts) => Some(question_parts),
+            LessonPart::Text(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => None,
         });
-        Some((found, question_parts.nth(question).expect("it asks so much"), common_answer))
+        Some((found, question_parts.nth(question).expect("the lesson has this question"), common_answer))
     }
 }
 

@@ -1,13 +1,13 @@
 //! Writes a user's commands as a lesson: the setup, then the faults since the cluster was last healed, with their
 //! times, and their removal.
 //!
-//! Invariants: `Demo::parse` can read the result. An `undo` is written as the command that it ran. Brokers that were
+//! Invariants: `parse_lesson` can read the result. An `undo` is written as the command that it ran. Brokers that were
 //! down when the cluster was last healed are down at the start. Topics of other clients are created in the setup; their
 //! groups and transactions cannot be recreated and are left out. Times are rounded to milliseconds.
 //!
 //! Not here: the file (the console writes it), and explanations, which the user adds.
 
-use kafkarium_command::values::duration_argument;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
     DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserCommand, command_docs,
@@ -27,7 +27,7 @@ pub const OUTPUT_PLACEHOLDER: &str = "…";
 
 /// The role of a command in a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CommandRole {
+enum LessonCommandKind {
     /// It injects a fault or heals one.
     Fault,
     /// Later commands need it, faults or not.
@@ -36,9 +36,9 @@ enum CommandRole {
     Ignored,
 }
 
-fn role_of(command: &Command) -> CommandRole {
+fn command_kind(command: &Command) -> LessonCommandKind {
     match command {
-        Command::User(UserCommand::Scram(_)) => CommandRole::Ignored,
+        Command::User(UserCommand::Scram(_)) => LessonCommandKind::Ignored,
         Command::Stop { .. }
         | Command::Kill { .. }
         | Command::Powerloss { .. }
@@ -55,9 +55,11 @@ fn role_of(command: &Command) -> CommandRole {
         | Command::User(_)
         | Command::Plant { .. }
         | Command::Chaos { .. }
-        | Command::Heal => CommandRole::Fault,
+        | Command::Heal => LessonCommandKind::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
-        Command::Broker(BrokerCommand::List) | Command::Group(_) | Command::Transaction(_) => CommandRole::Ignored,
+        Command::Broker(BrokerCommand::List) | Command::Group(_) | Command::Transaction(_) => {
+            LessonCommandKind::Ignored
+        }
         Command::Broker(_)
         | Command::Topic(_)
         | Command::Config(_)
@@ -68,9 +70,9 @@ fn role_of(command: &Command) -> CommandRole {
         | Command::Demo
             if !command.is_query() =>
         {
-            CommandRole::SetUp
+            LessonCommandKind::SetUp
         }
-        _ => CommandRole::Ignored,
+        _ => LessonCommandKind::Ignored,
     }
 }
 
@@ -81,8 +83,8 @@ fn resolve_undos(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
     for entry in entries {
         let mut entry = entry.clone();
         if entry.command == Command::Undo {
-            let Some(meant) = undo.pop() else { continue };
-            entry.command = meant;
+            let Some(resolved) = undo.pop() else { continue };
+            entry.command = resolved;
         } else if !matches!(entry.command, Command::Resume { .. } | Command::Run { .. }) {
             undo.extend(entry.command.undo());
             if entry.command == Command::Heal {
@@ -95,7 +97,7 @@ fn resolve_undos(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
 }
 
 /// The topics that a command needs or creates.
-fn topics_of(command: &Command) -> Vec<String> {
+fn command_topics(command: &Command) -> Vec<String> {
     let topic = |partition: &PartitionArg| vec![partition.topic.clone()];
     match command {
         Command::Stop { who: BrokerSelector::LeaderOf(partition) }
@@ -133,10 +135,10 @@ fn create_external_topics(entries: &[&HistoryEntry], existing: &[TopicCommand]) 
             Command::Topic(create @ TopicCommand::Create { .. }) => known.extend(name_of(create)),
             Command::Demo => known.extend(DEMO_TOPICS.iter().map(|(name, _)| (*name).to_owned())),
             _ => {
-                for name in topics_of(command).into_iter().filter(|name| !name.starts_with("__")) {
+                for name in command_topics(command).into_iter().filter(|name| !name.starts_with("__")) {
                     if known.insert(name.clone()) {
-                        let as_it_is = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
-                        needed.push(as_it_is.cloned().unwrap_or(TopicCommand::Create {
+                        let create_command = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
+                        needed.push(create_command.cloned().unwrap_or(TopicCommand::Create {
                             name,
                             partitions: None,
                             replicas: None,
@@ -162,7 +164,7 @@ fn create_external_topics(entries: &[&HistoryEntry], existing: &[TopicCommand]) 
 fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
     let mut down: Vec<(BrokerId, HistoryEntry)> = Vec::new();
     for entry in entries {
-        let (selector, goes) = match &entry.command {
+        let (selector, goes_down) = match &entry.command {
             Command::Stop { who: selector }
             | Command::Kill { who: selector }
             | Command::Powerloss { who: selector } => (selector, true),
@@ -172,7 +174,7 @@ fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
         let BrokerSelector::Ids(ids) = selector else { continue };
         let ids: BTreeSet<BrokerId> = ids.iter().copied().collect();
         down.retain(|(id, _)| !ids.contains(id));
-        if goes {
+        if goes_down {
             down.extend(ids.into_iter().map(|id| (id, entry.clone())));
         }
     }
@@ -192,7 +194,9 @@ fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
 /// The index of the first command after the last heal before the last fault. `None`: there was no fault.
 fn start_index(entries: &[HistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &HistoryEntry| entry.command == Command::Heal;
-    let last = entries.iter().rposition(|entry| role_of(&entry.command) == CommandRole::Fault && !is_heal(entry))?;
+    let last = entries
+        .iter()
+        .rposition(|entry| command_kind(&entry.command) == LessonCommandKind::Fault && !is_heal(entry))?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -202,9 +206,9 @@ fn format_elapsed(time: Duration) -> String {
     if ms < 1_000 { format!("{ms} ms") } else { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) }
 }
 
-fn run_line(time: Duration) -> Option<String> {
+fn format_run_line(time: Duration) -> Option<String> {
     let rounded = Duration::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-    (!rounded.is_zero()).then(|| format!("run {}", duration_argument(rounded)))
+    (!rounded.is_zero()).then(|| format!("run {}", format_duration_arg(rounded)))
 }
 
 /// The summary of a command from its manual, for the middle of a sentence.
@@ -227,14 +231,16 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
     let all = resolve_undos(&history.entries);
     let begin = start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since.iter().position(|entry| role_of(&entry.command) == CommandRole::Fault).unwrap_or(0);
+    let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandKind::Fault).unwrap_or(0);
     let mut set_up: Vec<HistoryEntry> =
-        before.iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned().collect();
+        before.iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned().collect();
     set_up.extend(brokers_down(before));
     set_up.sort_by_key(|entry| entry.started_at);
-    set_up.extend(since[..first].iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned());
+    set_up.extend(
+        since[..first].iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned(),
+    );
     let done: Vec<&HistoryEntry> =
-        since[first..].iter().filter(|entry| role_of(&entry.command) != CommandRole::Ignored).collect();
+        since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandKind::Ignored).collect();
     let included: Vec<&HistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
     let mut made = create_external_topics(&included, &history.topics);
     made.append(&mut set_up);
@@ -247,7 +253,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
         write_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
         until = entry.ended_at;
     }
-    if let Some(line) = run_line(history.now.saturating_sub(until)) {
+    if let Some(line) = format_run_line(history.now.saturating_sub(until)) {
         write!(text, "\n## Afterwards\n\nTime passes.\n\n```kafkarium\n{line}\n```\n").expect("a string takes it");
     }
     Ok(text)
@@ -257,7 +263,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
 pub fn lesson_duration(history: &CommandHistory) -> Duration {
     let all = resolve_undos(&history.entries);
     let since = &all[start_index(&all).unwrap_or(0)..];
-    let first = since.iter().find(|entry| role_of(&entry.command) == CommandRole::Fault);
+    let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandKind::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 
@@ -284,7 +290,7 @@ fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
     let next = set_up.iter().skip(1).map(|entry| entry.started_at).chain([end]);
     for (entry, next) in set_up.iter().zip(next) {
         writeln!(text, "{}", entry.command).expect("a string takes it");
-        if let Some(line) = run_line(next.saturating_sub(entry.ended_at).min(SET_UP_PAUSE_MAX)) {
+        if let Some(line) = format_run_line(next.saturating_sub(entry.ended_at).min(SET_UP_PAUSE_MAX)) {
             writeln!(text, "{line}").expect("a string takes it");
         }
     }
@@ -293,13 +299,13 @@ fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
 
 fn write_entry(text: &mut String, entry: &HistoryEntry, after: Duration, has_output: bool) {
     let summary = summary(&entry.command);
-    match run_line(after) {
+    match format_run_line(after) {
         Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),
         None => writeln!(text, "\nAnd: {summary}.\n"),
     }
     .expect("a string takes it");
     text.push_str("```kafkarium\n");
-    if let Some(line) = run_line(after) {
+    if let Some(line) = format_run_line(after) {
         writeln!(text, "{line}").expect("a string takes it");
     }
     writeln!(text, "{}", entry.command).expect("a string takes it");

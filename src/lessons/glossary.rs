@@ -214,26 +214,26 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::{lessons, parse_builtin};
-    use kafkarium_observer::lesson_model::{Lesson, ScenePart, TextSpan};
+    use kafkarium_observer::lesson_model::{Lesson, LessonPart, TextSpan};
 
     /// The text of a lesson that readers see, in order. Bold text has `**` around it.
-    fn prose(lesson: &Lesson) -> String {
+    fn visible_text(lesson: &Lesson) -> String {
         let mut text = String::new();
         for part in lesson.scenes.iter().flat_map(|scene| &scene.parts) {
             match part {
-                ScenePart::Text(paragraph) => {
+                LessonPart::Text(paragraph) => {
                     for span in &paragraph.spans {
                         let mark = if matches!(span, TextSpan::Strong(_)) { "**" } else { "" };
                         text.extend([mark, span.text(), mark]);
                     }
                 }
-                ScenePart::Question(question) => {
+                LessonPart::Question(question) => {
                     text.push_str(&question.text);
                     for choice in &question.choices {
                         text.extend(["\n", &choice.text, "\n", &choice.explanation]);
                     }
                 }
-                ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => {}
+                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => {}
             }
             text.push('\n');
         }
@@ -284,7 +284,7 @@ mod tests {
         let index_of = |name: &str| lessons().iter().position(|lesson| lesson.name == name);
         let mut wrong = Vec::new();
         for (index, lesson) in lessons().iter().enumerate() {
-            let text = prose(lesson);
+            let text = visible_text(lesson);
             for term in GLOSSARY {
                 let (Some(used), Some(explained)) = (term.find_in(&text), index_of(term.lesson)) else { continue };
                 let bold =

@@ -11,22 +11,22 @@
 //!
 //! Not here: the grammars of Markdown (`pulldown-cmark`) and of the command language.
 
-use kafkarium_command::values::{Setting, Speed, parse_duration};
-use kafkarium_command::{Command, ParseError, Predicate, parse_line};
+use kafkarium_command::values::{KeyValueArg, SpeedFactor, parse_duration};
+use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line};
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{
-    CommandBlock, ExpectedOutput, Lesson, LessonFocus, LessonLine, LineAction, Paragraph, QuizChoice, QuizQuestion,
-    Scene, ScenePart, TextSpan,
+    CommandBlock, ExpectedOutput, Lesson, LessonFocus, LessonLine, LessonLineAction, LessonPart, LessonScene,
+    Paragraph, QuizChoice, QuizQuestion, TextSpan,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
 use std::str::FromStr;
 
 /// The tag of a block of commands.
-const TAG: &str = "kafkarium";
+const COMMAND_BLOCK_TAG: &str = "kafkarium";
 /// The tag of a fault plan.
-const PLAN: &str = "plan";
+const PLAN_BLOCK_TAG: &str = "plan";
 /// The line between commands and their output.
 const OUTPUT_SEPARATOR: &str = "----";
 /// The prefix of a command that has to be refused.
@@ -34,7 +34,7 @@ const MUST_FAIL_PREFIX: &str = "! ";
 /// The beginning and end of hidden commands.
 const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
 /// The beginning of a question.
-const PREDICT: &str = "[!PREDICT]";
+const QUESTION_MARKER: &str = "[!PREDICT]";
 
 /// An error in a lesson, with its line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -48,7 +48,7 @@ pub struct LessonParseError {
 }
 
 /// Checks a fault plan, and returns its seed and its number of brokers, or an error.
-pub type PlanReader = fn(&str) -> Result<(u64, u8), String>;
+pub type FaultPlanValidator = fn(&str) -> Result<(u64, u8), String>;
 
 /// Parses a lesson without a fault plan, as all shipped ones are.
 ///
@@ -62,7 +62,7 @@ pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError
 ///
 /// # Errors
 /// The first error.
-pub fn parse_lesson_with(file: &str, source: &str, read_plan: PlanReader) -> Result<Lesson, LessonParseError> {
+pub fn parse_lesson_with(file: &str, source: &str, read_plan: FaultPlanValidator) -> Result<Lesson, LessonParseError> {
     let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
     let lesson = Lesson {
         name: name.strip_suffix(".md").unwrap_or(name).to_owned(),
@@ -83,19 +83,19 @@ pub fn parse_lesson_with(file: &str, source: &str, read_plan: PlanReader) -> Res
     let events = Parser::new_ext(source, options).into_offset_iter().peekable();
     let line_ends = source.match_indices('\n').map(|(at, _)| at).collect();
     let mut reader = LessonParser { source, line_ends, events, read_plan, lesson };
-    let read = reader.read();
+    let read = reader.parse();
     read.map_err(|(at, reason)| LessonParseError { file: file.to_owned(), line: reader.line_of(at), reason })?;
     Ok(reader.lesson)
 }
 
 /// An error, at a byte of the source.
-type ErrorAtOffset = (usize, String);
+type ParseErrorAtOffset = (usize, String);
 
 struct LessonParser<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> {
     source: &'a str,
     line_ends: Vec<usize>,
     events: std::iter::Peekable<I>,
-    read_plan: PlanReader,
+    read_plan: FaultPlanValidator,
     lesson: Lesson,
 }
 
@@ -105,19 +105,19 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         self.line_ends.partition_point(|end| *end < at) + 1
     }
 
-    fn read(&mut self) -> Result<(), ErrorAtOffset> {
+    fn parse(&mut self) -> Result<(), ParseErrorAtOffset> {
         match self.events.peek() {
             Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), _)) => self.parse_header()?,
             _ => return Err((0, "a demo begins with its facts: title, teaches, needs and seed between `---`".into())),
         }
-        self.lesson.scenes.push(Scene { title: self.lesson.title.clone(), parts: Vec::new() });
+        self.lesson.scenes.push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
         let mut item_depth = 0_u32;
         while let Some((event, range)) = self.events.next() {
             match event {
                 Event::Start(Tag::Heading { .. }) => {
-                    let title = self.parse_spans(TagEndKind::Heading)?;
+                    let title = self.parse_spans(MarkdownEndTag::Heading)?;
                     let title = title.iter().map(TextSpan::text).collect();
-                    self.lesson.scenes.push(Scene { title, parts: Vec::new() });
+                    self.lesson.scenes.push(LessonScene { title, parts: Vec::new() });
                 }
                 Event::Start(Tag::Paragraph) => self.parse_paragraph(&range, item_depth > 0)?,
                 Event::Start(Tag::List(_)) => {}
@@ -127,27 +127,27 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     let is_tight = !matches!(self.events.peek(), Some((Event::Start(Tag::Paragraph), _)));
                     if is_tight {
                         let line = self.line_of(range.start);
-                        let spans = self.parse_spans(TagEndKind::Item)?;
-                        self.push(ScenePart::Text(Paragraph { line, is_item: true, spans }));
+                        let spans = self.parse_spans(MarkdownEndTag::Item)?;
+                        self.push(LessonPart::Text(Paragraph { line, is_item: true, spans }));
                         item_depth -= 1;
                     }
                 }
                 Event::End(TagEnd::Item) => item_depth -= 1,
                 Event::End(_) => {}
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == TAG => {
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == COMMAND_BLOCK_TAG => {
                     let block = self.parse_block(&range)?;
-                    self.push(ScenePart::Commands(block));
+                    self.push(LessonPart::Commands(block));
                 }
-                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN => {
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
                     self.parse_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
                 }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
-                    self.push(ScenePart::HiddenCommands(block));
+                    self.push(LessonPart::HiddenCommands(block));
                 }
                 Event::Start(Tag::BlockQuote(_)) => {
                     let question = self.parse_question(&range)?;
-                    self.push(ScenePart::Question(question));
+                    self.push(LessonPart::Question(question));
                 }
                 _ => {
                     return Err((
@@ -158,18 +158,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             }
         }
         self.lesson.scenes.retain(|scene| !scene.parts.is_empty());
-        if self.lesson.lines().next().is_none() {
-            return Err((self.source.len(), format!("nothing happens: no block is tagged `{TAG}`")));
+        if self.lesson.command_lines().next().is_none() {
+            return Err((self.source.len(), format!("nothing happens: no block is tagged `{COMMAND_BLOCK_TAG}`")));
         }
         Ok(())
     }
 
-    fn push(&mut self, part: ScenePart) {
+    fn push(&mut self, part: LessonPart) {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
     /// Parses the header between the `---` at the beginning.
-    fn parse_header(&mut self) -> Result<(), ErrorAtOffset> {
+    fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
         self.events.next();
         let mut at = 0;
         for (event, range) in self.events.by_ref() {
@@ -209,19 +209,19 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         Ok(())
     }
 
-    fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ErrorAtOffset> {
-        let spans = self.parse_spans(TagEndKind::Paragraph)?;
-        self.push(ScenePart::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
+    fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ParseErrorAtOffset> {
+        let spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
+        self.push(LessonPart::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
         Ok(())
     }
 
     /// Parses the text up to the end of a tag.
-    fn parse_spans(&mut self, end: TagEndKind) -> Result<Vec<TextSpan>, ErrorAtOffset> {
+    fn parse_spans(&mut self, end: MarkdownEndTag) -> Result<Vec<TextSpan>, ParseErrorAtOffset> {
         let mut spans: Vec<TextSpan> = Vec::new();
         let mut is_strong = false;
         for (event, range) in self.events.by_ref() {
             let plain = match event {
-                Event::End(tag) if end.is(tag) => break,
+                Event::End(tag) if end.matches(tag) => break,
                 Event::Start(Tag::Strong | Tag::Emphasis) => {
                     is_strong = true;
                     continue;
@@ -231,7 +231,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     continue;
                 }
                 Event::Code(text) => {
-                    let claim = Predicate::from_str(&text).ok().map(|claim| TextSpan::Claim(claim, text.to_string()));
+                    let claim =
+                        ClusterPredicate::from_str(&text).ok().map(|claim| TextSpan::Claim(claim, text.to_string()));
                     spans.push(claim.unwrap_or_else(|| TextSpan::Code(text.to_string())));
                     continue;
                 }
@@ -253,7 +254,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses commands and their output.
-    fn parse_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+    fn parse_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
         let mut end = outer.start;
         for (event, range) in self.events.by_ref() {
             match event {
@@ -265,7 +266,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses hidden commands.
-    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
         for (event, _) in self.events.by_ref() {
             if matches!(event, Event::End(TagEnd::HtmlBlock)) {
                 break;
@@ -281,14 +282,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             ));
         };
         let block = self.parse_commands(outer.start..outer.start + length)?;
-        match block.lines.iter().find(|line| !matches!(line.action, LineAction::Command(_) | LineAction::Advance(_))) {
+        match block
+            .lines
+            .iter()
+            .find(|line| !matches!(line.action, LessonLineAction::Command(_) | LessonLineAction::Advance(_)))
+        {
             Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
             None => Ok(block),
         }
     }
 
     /// Parses the commands after the first line, which only opens the block, and the output of the last one.
-    fn parse_commands(&self, outer: Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+    fn parse_commands(&self, outer: Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
         let (mut block, end) = (CommandBlock::default(), outer.end);
         let opened = &self.source[outer.clone()];
         let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
@@ -306,7 +311,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 let refused = text.strip_prefix(MUST_FAIL_PREFIX);
                 let action = parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
                 let must_fail = refused.is_some();
-                if must_fail && !matches!(action, LineAction::Command(_)) {
+                if must_fail && !matches!(action, LessonLineAction::Command(_)) {
                     return Err((at, format!("`{text}`: only a command can be refused")));
                 }
                 block.lines.push(LessonLine { number: self.line_of(at), text: text.to_owned(), must_fail, action });
@@ -320,7 +325,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses a question and its choices.
-    fn parse_question(&mut self, outer: &Range<usize>) -> Result<QuizQuestion, ErrorAtOffset> {
+    fn parse_question(&mut self, outer: &Range<usize>) -> Result<QuizQuestion, ParseErrorAtOffset> {
         let line = self.line_of(outer.start);
         let mut question = QuizQuestion { line, text: String::new(), choices: Vec::new() };
         let mut is_right = None;
@@ -350,8 +355,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => {}
             }
         }
-        let Some(text) = question.text.strip_prefix(PREDICT) else {
-            return Err((outer.start, format!("a quote is a question: it begins with `{PREDICT}`")));
+        let Some(text) = question.text.strip_prefix(QUESTION_MARKER) else {
+            return Err((outer.start, format!("a quote is a question: it begins with `{QUESTION_MARKER}`")));
         };
         question.text = text.trim().to_owned();
         let right = question.choices.iter().filter(|choice| choice.is_right).count();
@@ -364,24 +369,24 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
 /// The tag that ends a text.
 #[derive(Clone, Copy)]
-enum TagEndKind {
+enum MarkdownEndTag {
     Heading,
     Paragraph,
     Item,
 }
 
-impl TagEndKind {
-    fn is(self, end: TagEnd) -> bool {
+impl MarkdownEndTag {
+    fn matches(self, end: TagEnd) -> bool {
         matches!(
             (self, end),
-            (TagEndKind::Heading, TagEnd::Heading(_))
-                | (TagEndKind::Paragraph, TagEnd::Paragraph)
-                | (TagEndKind::Item, TagEnd::Item)
+            (MarkdownEndTag::Heading, TagEnd::Heading(_))
+                | (MarkdownEndTag::Paragraph, TagEnd::Paragraph)
+                | (MarkdownEndTag::Item, TagEnd::Item)
         )
     }
 }
 
-/// Parses a fact: `seed: 7`.
+/// Parses a line of the header: `seed: 7`.
 fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
     if line.is_empty() {
         return Ok(());
@@ -418,10 +423,10 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
 }
 
 /// Settings of the brokers, separated by spaces: each as for `--set`.
-fn parse_settings(text: &str) -> Result<Vec<Setting>, String> {
+fn parse_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
     let mut config = ClusterConfig::preset(Timing::Lab, "", 3);
     let setting = |text: &str| {
-        let setting = Setting::from_str(text)?;
+        let setting = KeyValueArg::from_str(text)?;
         set_static(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
         Ok(setting)
     };
@@ -429,29 +434,31 @@ fn parse_settings(text: &str) -> Result<Vec<Setting>, String> {
 }
 
 /// Parses a line of a block.
-fn parse_action(text: &str) -> Result<LineAction, String> {
+fn parse_action(text: &str) -> Result<LessonLineAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
     let rest = rest.trim();
     match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
-        "run" if !rest.is_empty() && !rest.starts_with("until") => parse_duration(rest).map(LineAction::Advance),
+        "run" if !rest.is_empty() && !rest.starts_with("until") => parse_duration(rest).map(LessonLineAction::Advance),
         "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
             Err(format!("`{verb}` is the reader's, not the demo's: write `run 2s`"))
         }
-        "pace" => Speed::from_str(rest).map(|speed| LineAction::Pace(speed.permille)).map_err(|error| error.clone()),
-        "focus" => LessonFocus::from_str(rest).map(LineAction::LessonFocus),
-        "mark" if !rest.is_empty() => Ok(LineAction::Mark(rest.to_owned())),
+        "pace" => SpeedFactor::from_str(rest)
+            .map(|speed| LessonLineAction::Pace(speed.permille))
+            .map_err(|error| error.clone()),
+        "focus" => LessonFocus::from_str(rest).map(LessonLineAction::LessonFocus),
+        "mark" if !rest.is_empty() => Ok(LessonLineAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {
             let line = rest.strip_prefix("until ").filter(|_| verb == "run").map(|what| format!("wait {what}"));
             let command = parse_line(line.as_deref().unwrap_or(text)).map_err(|error| match error {
-                ParseError::Usage { reason, usage } if !usage.is_empty() => format!("{reason} ({usage})"),
+                CommandParseError::Usage { reason, usage } if !usage.is_empty() => format!("{reason} ({usage})"),
                 error => error.to_string(),
             })?;
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }
-            Ok(LineAction::Command(Box::<Command>::new(command)))
+            Ok(LessonLineAction::Command(Box::<Command>::new(command)))
         }
     }
 }
@@ -483,22 +490,22 @@ mod tests {
         );
         let titles: Vec<&str> = lesson.scenes.iter().map(|scene| scene.title.as_str()).collect();
         assert_eq!(titles, ["The leader dies", "Again"]);
-        let ScenePart::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
+        let LessonPart::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
         assert!(
-            matches!(&paragraph.spans[3], TextSpan::Claim(Predicate::Leader { .. }, text) if text == "leader orders-0 = 1")
+            matches!(&paragraph.spans[3], TextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "leader orders-0 = 1")
         );
-        let lines: Vec<(usize, &str)> = lesson.lines().map(|line| (line.number, line.text.as_str())).collect();
+        let lines: Vec<(usize, &str)> = lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);
-        let ScenePart::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
+        let LessonPart::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
         assert!(item.is_item && matches!(&item.spans[1], TextSpan::Code(code) if code == "acks"));
         assert!(
-            matches!(&lesson.scenes[1].parts[1], ScenePart::Text(item) if item.spans == [TextSpan::Strong("two".to_owned())])
+            matches!(&lesson.scenes[1].parts[1], LessonPart::Text(item) if item.spans == [TextSpan::Strong("two".to_owned())])
         );
-        let expected = lesson.blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
+        let expected = lesson.command_blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
         assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
-        assert!(matches!(&lesson.lines().nth(2).expect("a line").action, LineAction::Command(wait)
+        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonLineAction::Command(wait)
             if matches!(**wait, Command::Wait { .. })));
     }
 
@@ -508,7 +515,7 @@ mod tests {
             "> [!PREDICT] What happens\n> to writes?\n> - [ ] They are `lost`.\n>   No: they are\n>   on both.\n\
              > - [x] They are retried.\n\n```kafkarium\nrun 1s\n```\n",
         );
-        let ScenePart::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
+        let LessonPart::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
         assert_eq!(question.text, "What happens to writes?");
         assert_eq!(question.choices[0].text, "They are lost.");
         assert_eq!(question.choices[0].explanation, "No: they are on both.");
@@ -522,7 +529,7 @@ mod tests {
              ```kafkarium\nrun 1s\n```\n",
         );
         let parts = &lesson.scenes[0].parts;
-        let [ScenePart::Text(_), ScenePart::HiddenCommands(aside), ScenePart::Text(after), ScenePart::Commands(_)] =
+        let [LessonPart::Text(_), LessonPart::HiddenCommands(aside), LessonPart::Text(after), LessonPart::Commands(_)] =
             &parts[..]
         else {
             panic!("{parts:?}")
@@ -532,7 +539,7 @@ mod tests {
         let expected = aside.expected.as_ref().expect("an answer");
         assert_eq!((expected.line, expected.text.as_str()), (14, "alive is 2."));
         assert_eq!(&lesson.source[expected.range.clone()], "alive is 2.\n");
-        assert_eq!((after.text().as_str(), lesson.lines().count()), ("Told too.", 1));
+        assert_eq!((after.text().as_str(), lesson.command_lines().count()), ("Told too.", 1));
         let wrong = |comment: &str| parse_error(&format!("{HEADER}Told.\n{comment}\n"));
         assert!(wrong("<!-- note -->").starts_with("a.md:9: a comment holds commands that no reader sees"));
         assert!(wrong("<!-- kafkarium\nfocus cluster\n-->").contains("an aside has no reader"));

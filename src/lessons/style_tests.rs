@@ -5,7 +5,7 @@ use kafkarium_client::member::MemberOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_observer::lesson_model::{Lesson, LineAction, ScenePart};
+use kafkarium_observer::lesson_model::{Lesson, LessonLineAction, LessonPart};
 
 /// The longest sentence.
 const WORDS_MAX: usize = 24;
@@ -17,27 +17,27 @@ fn texts(lesson: &Lesson) -> Vec<String> {
         texts.push(scene.title.clone());
         for part in &scene.parts {
             match part {
-                ScenePart::Text(paragraph) => texts.push(paragraph.text()),
-                ScenePart::Question(question) => {
+                LessonPart::Text(paragraph) => texts.push(paragraph.text()),
+                LessonPart::Question(question) => {
                     texts.push(question.text.clone());
                     texts.extend(
                         question.choices.iter().flat_map(|choice| [choice.text.clone(), choice.explanation.clone()]),
                     );
                 }
-                ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => {}
+                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => {}
             }
         }
     }
     texts
 }
 
-fn assert_no_problems(wrong: &[String]) {
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+fn assert_no_problems(problems: &[String]) {
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
 fn sentences_are_short() {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for lesson in lessons() {
         for text in texts(lesson) {
             let sentences = text.split_inclusive(['.', '?', '!', ':']).collect::<Vec<_>>();
@@ -49,14 +49,14 @@ fn sentences_are_short() {
                 if !continues {
                     let words = sentence.split_whitespace().count();
                     if words > WORDS_MAX {
-                        wrong.push(format!("{}: {words} words: {}", lesson.name, sentence.trim()));
+                        problems.push(format!("{}: {words} words: {}", lesson.name, sentence.trim()));
                     }
                     sentence.clear();
                 }
             }
         }
     }
-    assert_no_problems(&wrong);
+    assert_no_problems(&problems);
 }
 
 /// The times that may be shorter here than in Kafka: the brokers', and those of the lesson's own consumers.
@@ -70,8 +70,8 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
         format_with_kafka_default(here.own_retention_check_interval_ms, kafka.own_retention_check_interval_ms),
     ];
     let consumers = MemberOptions::new("", &[]);
-    for line in lesson.lines() {
-        let LineAction::Command(command) = &line.action else { continue };
+    for line in lesson.command_lines() {
+        let LessonLineAction::Command(command) = &line.action else { continue };
         let Command::Consume(ConsumeCommand::Join(join)) = &**command else { continue };
         let session_ms = u64::try_from(join.consume.membership.session_timeout.as_millis()).expect("a short time");
         known.push(format_with_kafka_default(session_ms, u64::from(consumers.session_timeout_ms)));
@@ -82,7 +82,7 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
 
 #[test]
 fn times_that_are_shorter_than_kafkas_are_stated_correctly() {
-    let (mut wrong, mut mentions) = (Vec::new(), 0);
+    let (mut problems, mut mentions) = (Vec::new(), 0);
     for lesson in lessons() {
         let known = known_times(lesson);
         for text in texts(lesson) {
@@ -95,31 +95,31 @@ fn times_that_are_shorter_than_kafkas_are_stated_correctly() {
                     text[..at].ends_with(here) && text[at + " here".len()..].starts_with(in_kafka)
                 };
                 if !known.iter().any(is_mentioned) {
-                    wrong.push(format!("{}: {text}", lesson.name));
+                    problems.push(format!("{}: {text}", lesson.name));
                 }
             }
         }
     }
-    assert_no_problems(&wrong);
+    assert_no_problems(&problems);
     assert!(mentions > 5, "lessons say how long things take in Kafka");
 }
 
 #[test]
 fn every_lesson_that_is_named_is_there_and_each_ends_with_what_to_remember() {
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for lesson in lessons() {
         let texts = texts(lesson);
         for text in &texts {
             for (at, _) in text.match_indices("lesson “") {
                 let title = text[at..].split(['“', '”']).nth(1).unwrap_or_default();
                 if !lessons().iter().any(|other| other.title == title) {
-                    wrong.push(format!("{}: there is no lesson “{title}”", lesson.name));
+                    problems.push(format!("{}: there is no lesson “{title}”", lesson.name));
                 }
             }
         }
         if !texts.last().is_some_and(|text| text.starts_with("Remember: ")) {
-            wrong.push(format!("{}: the last paragraph is what to remember", lesson.name));
+            problems.push(format!("{}: the last paragraph is what to remember", lesson.name));
         }
     }
-    assert_no_problems(&wrong);
+    assert_no_problems(&problems);
 }

@@ -2,25 +2,25 @@
 //!
 //! Invariant: both are derived from the lesson's text.
 
-use kafkarium_observer::lesson_model::{Lesson, QuizQuestion, ScenePart};
+use kafkarium_observer::lesson_model::{Lesson, LessonPart, QuizQuestion};
 
 /// The reading speed for a new topic, in words per minute.
-const WORDS_A_MINUTE: usize = 150;
+const WORDS_PER_MINUTE: usize = 150;
 /// The time to think about a question, in seconds.
-const QUESTION_S: usize = 12;
+const QUESTION_SECONDS: usize = 12;
 /// The time to watch the effect of a block of commands, in seconds.
-const BLOCK_S: usize = 6;
+const BLOCK_SECONDS: usize = 6;
 /// The beginning of a lesson's last paragraph.
-const REMEMBER: &str = "Remember: ";
+const TAKEAWAY_PREFIX: &str = "Remember: ";
 
 /// The duration for a reader to whom the topic is new, in minutes.
 pub fn duration_minutes(lesson: &Lesson) -> usize {
     let parts = || lesson.scenes.iter().flat_map(|scene| &scene.parts);
-    let seconds = |part: &ScenePart| match part {
-        ScenePart::Text(paragraph) => reading_s(&paragraph.text()),
-        ScenePart::Question(question) => QUESTION_S + reading_s(&question_text(question)),
-        ScenePart::Commands(_) => BLOCK_S,
-        ScenePart::HiddenCommands(_) => 0,
+    let seconds = |part: &LessonPart| match part {
+        LessonPart::Text(paragraph) => reading_seconds(&paragraph.text()),
+        LessonPart::Question(question) => QUESTION_SECONDS + reading_seconds(&question_text(question)),
+        LessonPart::Commands(_) => BLOCK_SECONDS,
+        LessonPart::HiddenCommands(_) => 0,
     };
     parts().map(seconds).sum::<usize>().div_ceil(60).max(1)
 }
@@ -28,10 +28,10 @@ pub fn duration_minutes(lesson: &Lesson) -> usize {
 /// The sentence to remember; `None` if the last paragraph has none.
 pub fn takeaway(lesson: &Lesson) -> Option<String> {
     let last = lesson.scenes.last()?.parts.iter().rev().find_map(|part| match part {
-        ScenePart::Text(paragraph) => Some(paragraph.text()),
-        ScenePart::Question(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => None,
+        LessonPart::Text(paragraph) => Some(paragraph.text()),
+        LessonPart::Question(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => None,
     })?;
-    let remembered = last.strip_prefix(REMEMBER)?;
+    let remembered = last.strip_prefix(TAKEAWAY_PREFIX)?;
     let end = remembered.find(". ").map_or(remembered.len(), |at| at + 1);
     let mut letters = remembered[..end].chars();
     let first = letters.next()?;
@@ -42,8 +42,8 @@ pub fn takeaway(lesson: &Lesson) -> Option<String> {
     Some(format!("{first}{}", letters.as_str()))
 }
 
-fn reading_s(text: &str) -> usize {
-    text.split_whitespace().count() * 60 / WORDS_A_MINUTE
+fn reading_seconds(text: &str) -> usize {
+    text.split_whitespace().count() * 60 / WORDS_PER_MINUTE
 }
 
 fn question_text(question: &QuizQuestion) -> String {

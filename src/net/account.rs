@@ -2,10 +2,10 @@
 //!
 //! Not here: the exchange with the broker (`client/login.rs`) and the source of tokens (`token.rs`).
 
-use super::token::TokenProvider;
+use super::token::OAuthTokenProvider;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use kafkarium_client::sasl::{Credentials, SaslMechanism};
+use kafkarium_client::sasl::{SaslCredentials, SaslMechanism};
 use kafkarium_client::secret::Secret;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -22,7 +22,7 @@ pub enum CredentialSource {
         is_delegation_token: bool,
     },
     /// Tokens that another program issues.
-    Tokens(TokenProvider),
+    Tokens(OAuthTokenProvider),
 }
 
 /// A refused password is sent at most this often in a row: at many clusters more would lock the account.
@@ -61,15 +61,15 @@ impl SaslAccount {
     ///
     /// # Errors
     /// Why there is no token.
-    pub async fn credentials(&self) -> Result<Credentials, String> {
+    pub async fn credentials(&self) -> Result<SaslCredentials, String> {
         Ok(match &self.source {
-            CredentialSource::Password { user, password, is_delegation_token } => Credentials::Password {
+            CredentialSource::Password { user, password, is_delegation_token } => SaslCredentials::Password {
                 user: user.clone(),
                 password: password.clone(),
                 is_delegation_token: *is_delegation_token,
             },
             CredentialSource::Tokens(tokens) => {
-                Credentials::Token { token: tokens.current().await?, extensions: tokens.extensions.clone() }
+                SaslCredentials::Token { token: tokens.token().await?, extensions: tokens.extensions.clone() }
             }
         })
     }
@@ -100,7 +100,7 @@ impl SaslAccount {
 }
 
 /// An unpredictable text for one exchange.
-pub fn nonce() -> String {
+pub fn random_nonce() -> String {
     let mut bytes = [0; 24];
     SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
     BASE64_STANDARD.encode(bytes)

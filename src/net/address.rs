@@ -15,20 +15,20 @@ const DEFAULT_PORT: u16 = 9_092;
 const SECURE_PROTOCOLS: [&str; 3] = ["SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Address {
+pub struct BrokerAddress {
     /// A name or an address, without brackets.
     pub host: String,
     pub port: u16,
 }
 
-impl Address {
+impl BrokerAddress {
     /// Reads a list of addresses. Extra commas are ignored.
     ///
     /// # Errors
     /// Why the first invalid address is invalid.
-    pub fn parse_list(text: &str) -> Result<Vec<Address>, String> {
+    pub fn parse_list(text: &str) -> Result<Vec<BrokerAddress>, String> {
         let addresses = text.split(',').map(str::trim).filter(|address| !address.is_empty());
-        let addresses = addresses.map(str::parse).collect::<Result<Vec<Address>, String>>()?;
+        let addresses = addresses.map(str::parse).collect::<Result<Vec<BrokerAddress>, String>>()?;
         if addresses.is_empty() {
             Err("where the cluster is, is missing: write HOST:PORT".to_owned())
         } else {
@@ -43,9 +43,9 @@ fn is_bare_ipv6(text: &str) -> bool {
     is_ipv6(text) && !text.rsplit_once(':').is_some_and(|(before, _)| is_ipv6(before))
 }
 
-impl FromStr for Address {
+impl FromStr for BrokerAddress {
     type Err = String;
-    fn from_str(text: &str) -> Result<Address, String> {
+    fn from_str(text: &str) -> Result<BrokerAddress, String> {
         let wrong = || format!("`{text}` is no address: write HOST:PORT");
         let (listener, rest) = text.split_once("://").unwrap_or(("", text));
         if ["http", "https"].iter().any(|web| web.eq_ignore_ascii_case(listener)) {
@@ -62,18 +62,18 @@ impl FromStr for Address {
         let port = port.map_or(Ok(DEFAULT_PORT), str::parse).map_err(|_| wrong())?;
         let is_name =
             !host.is_empty() && !host.contains(|character: char| character.is_whitespace() || character == '/');
-        if is_name { Ok(Address { host: host.to_owned(), port }) } else { Err(wrong()) }
+        if is_name { Ok(BrokerAddress { host: host.to_owned(), port }) } else { Err(wrong()) }
     }
 }
 
-impl fmt::Display for Address {
+impl fmt::Display for BrokerAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&format_host_port(&self.host, self.port))
     }
 }
 
 /// The security protocol after which the listener of one of these addresses is named, except plain text.
-pub fn security_protocol(list: &str) -> Option<&str> {
+pub fn listener_protocol(list: &str) -> Option<&str> {
     let mut listeners = list.split(',').filter_map(|address| Some(address.split_once("://")?.0.trim()));
     listeners.find(|listener| SECURE_PROTOCOLS.iter().any(|protocol| protocol.eq_ignore_ascii_case(listener)))
 }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_is_read_as_it_is_written_anywhere() {
+    fn every_common_address_notation_is_parsed() {
         for (text, host, port, written) in [
             ("localhost:9092", "localhost", 9_092, "localhost:9092"),
             ("localhost", "localhost", 9_092, "localhost:9092"),
@@ -101,7 +101,7 @@ mod tests {
             ("2001:db8:0:0:0:0:0:5", "2001:db8:0:0:0:0:0:5", 9_092, "[2001:db8:0:0:0:0:0:5]:9092"),
             ("2001:db8:0:0:0:0:0:5:9093", "2001:db8:0:0:0:0:0:5", 9_093, "[2001:db8:0:0:0:0:0:5]:9093"),
         ] {
-            let address: Address = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
+            let address: BrokerAddress = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
             assert_eq!((address.host.as_str(), address.port), (host, port), "{text}");
             assert_eq!(address.to_string(), written);
             assert_eq!(written.parse(), Ok(address));
@@ -119,17 +119,17 @@ mod tests {
             ("a:99999", "write HOST:PORT"),
             ("http://localhost:8080", "a web page's address"),
         ] {
-            let refused = Address::parse_list(text).expect_err(text);
+            let refused = BrokerAddress::parse_list(text).expect_err(text);
             assert!(refused.contains(reason), "{refused}");
         }
-        assert_eq!(Address::parse_list("a:1, b:2,").map(|list| list.len()), Ok(2));
+        assert_eq!(BrokerAddress::parse_list("a:1, b:2,").map(|list| list.len()), Ok(2));
     }
 
     #[test]
     fn a_listener_may_be_named_after_its_security() {
-        assert_eq!(security_protocol("a:1, SASL_SSL://b:2"), Some("SASL_SSL"));
+        assert_eq!(listener_protocol("a:1, SASL_SSL://b:2"), Some("SASL_SSL"));
         assert_eq!(
-            (security_protocol("a:1"), security_protocol("PLAINTEXT://a:1"), security_protocol("INSIDE://a:1")),
+            (listener_protocol("a:1"), listener_protocol("PLAINTEXT://a:1"), listener_protocol("INSIDE://a:1")),
             (None, None, None)
         );
     }

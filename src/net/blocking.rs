@@ -4,7 +4,7 @@
 //! read-only cluster is not sent.
 
 use super::config::ConnectionConfig;
-use super::connection::{self, ActivityTracker, OpenConnection};
+use super::connection::{self, ActivityTracker, ReadyConnection};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
@@ -19,7 +19,7 @@ const FLEXIBLE_HEADER: i16 = 2;
 /// A blocking connection to one broker that sends one request at a time.
 pub struct BlockingConnection {
     runtime: Runtime,
-    connection: OpenConnection,
+    connection: ReadyConnection,
     config: Arc<ConnectionConfig>,
     correlation_id: i32,
 }
@@ -35,7 +35,7 @@ impl BlockingConnection {
         let config = Arc::new(config);
         let tracker = ActivityTracker::detached();
         let (address, connection) =
-            runtime.block_on(connection::open_first(config.addresses.clone(), &config, &tracker));
+            runtime.block_on(connection::open_first_reachable(config.addresses.clone(), &config, &tracker));
         let connection = connection.map_err(|failure| format!("{address}: {failure}"))?;
         Ok(BlockingConnection { runtime, connection, config, correlation_id: 0 })
     }
@@ -45,7 +45,7 @@ impl BlockingConnection {
         &self.config
     }
 
-    /// Asks in the newest version that both sides know.
+    /// Sends a request in the newest version that both sides support.
     ///
     /// # Errors
     /// Why there is no readable response.
@@ -61,8 +61,9 @@ impl BlockingConnection {
         self.correlation_id += 1;
         let frame = encode_frame(request, version, self.correlation_id, &self.config.client_id)
             .map_err(|error| error.to_string())?;
-        let answer = self.runtime.block_on(self.connection.exchange(&frame)).map_err(|failure| failure.to_string())?;
-        decode_response::<R>(answer, version).map_err(|error| format!("the answer to {name} cannot be read: {error}"))
+        let response =
+            self.runtime.block_on(self.connection.exchange(&frame)).map_err(|failure| failure.to_string())?;
+        decode_response::<R>(response, version).map_err(|error| format!("the answer to {name} cannot be read: {error}"))
     }
 }
 
@@ -70,13 +71,13 @@ impl BlockingConnection {
 fn encode_frame<R: Request>(
     request: &R,
     version: i16,
-    number: i32,
+    correlation_id: i32,
     client_id: &str,
 ) -> Result<Bytes, impl std::fmt::Display> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
-        .with_correlation_id(number)
+        .with_correlation_id(correlation_id)
         .with_client_id(Some(StrBytes::from_string(client_id.to_owned())));
     let mut body = BytesMut::new();
     let header_version = R::header_version(version).min(FLEXIBLE_HEADER);

@@ -117,9 +117,9 @@ mod tests {
     use kafkarium_protocol::api::ApiKey;
     use kafkarium_protocol::codec::{RequestHeader, encode_request};
 
-    fn can_encode(api: ApiKey, version: i16, downgrade_request: &Request) -> bool {
+    fn can_encode(api: ApiKey, version: i16, request: &Request) -> bool {
         let header = RequestHeader { api, version, correlation_id: 1, client_id: None, client_host: None };
-        encode_request(&header, downgrade_request).is_ok()
+        encode_request(&header, request).is_ok()
     }
 
     #[test]
@@ -149,7 +149,7 @@ mod tests {
                     "{} {version}",
                     api.name()
                 );
-                assert_eq!(body.is_empty(), repeats, "whether the answer repeats the name");
+                assert_eq!(body.is_empty(), repeats, "whether the response repeats the name");
             }
             assert!(downgrade_request(&original, several).is_none() && can_encode(api, several, &original));
         }

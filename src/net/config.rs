@@ -2,8 +2,8 @@
 //! its texts, `Debug` included, shows a secret.
 
 use super::account::SaslAccount;
-use super::address::{self, Address};
-use super::tls::{CertVerification, TlsClient};
+use super::address::{self, BrokerAddress};
+use super::tls::{CertVerification, TlsClientConfig};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_client::secret::Secret;
@@ -15,12 +15,12 @@ use std::sync::Arc;
 /// The bootstrap addresses, TLS settings and credentials with which a client connects to a cluster.
 #[derive(Debug, Clone)]
 pub struct ConnectionConfig {
-    /// The first brokers that are asked. Their response names the others.
-    pub addresses: Vec<Address>,
+    /// The bootstrap servers. Their metadata names the other brokers.
+    pub addresses: Vec<BrokerAddress>,
     /// Our name in the brokers' logs and quotas (`client.id`).
     pub client_id: String,
     /// Encryption; `None`: plain text.
-    pub tls: Option<TlsClient>,
+    pub tls: Option<TlsClientConfig>,
     /// Whether we present a client certificate.
     pub has_client_certificate: bool,
     /// The account to log in with; `None`: none.
@@ -28,26 +28,26 @@ pub struct ConnectionConfig {
     /// Whether requests that change anything are refused before they are sent.
     pub is_read_only: bool,
     /// The schema registry of its records, or what is wrong with its settings: an error only where schemas are needed. `None`: no setting.
-    pub registry: Option<Result<Arc<RegistryConfig>, String>>,
+    pub registry: Option<Result<Arc<SchemaRegistryConfig>, String>>,
 }
 
 /// The address and login of a schema registry.
 #[derive(Debug, Clone)]
-pub struct RegistryConfig {
+pub struct SchemaRegistryConfig {
     /// Its address, without a login.
     pub url: String,
     /// The value of the header `Authorization`; `None`: no header.
     pub authorization: Option<Secret>,
     /// The trusted authorities; `None`: those of the system.
-    pub trusted: Option<Vec<CertificateDer<'static>>>,
+    pub trusted_cas: Option<Vec<CertificateDer<'static>>>,
 }
 
-impl RegistryConfig {
+impl SchemaRegistryConfig {
     /// A registry at a URL, which may have a login as `http://user:password@host`.
     ///
     /// # Errors
     /// If it is no URL. The error omits the text, which may contain a password.
-    pub fn from_url(url: &str) -> Result<RegistryConfig, String> {
+    pub fn from_url(url: &str) -> Result<SchemaRegistryConfig, String> {
         let wrong = || "the schema registry has no URL of this kind: http://localhost:8081".to_owned();
         let (scheme, rest) = url.trim().trim_end_matches('/').split_once("://").ok_or_else(wrong)?;
         if !matches!(scheme, "http" | "https") || rest.is_empty() {
@@ -55,8 +55,8 @@ impl RegistryConfig {
         }
         let (authorization, authority) =
             rest.rsplit_once('@').map_or((None, rest), |(authorization, authority)| (Some(authorization), authority));
-        let authorization = authorization.map(RegistryConfig::basic_auth);
-        Ok(RegistryConfig { url: format!("{scheme}://{authority}"), authorization, trusted: None })
+        let authorization = authorization.map(SchemaRegistryConfig::basic_auth);
+        Ok(SchemaRegistryConfig { url: format!("{scheme}://{authority}"), authorization, trusted_cas: None })
     }
 
     /// A login of a user and a password, as `user:password`.
@@ -124,14 +124,14 @@ impl ConnectionConfig {
     /// # Errors
     /// Why the first invalid address is invalid, or that it belongs to another listener.
     pub fn plaintext(bootstrap: &str, client_id: &str) -> Result<ConnectionConfig, String> {
-        if let Some(protocol) = address::security_protocol(bootstrap) {
+        if let Some(protocol) = address::listener_protocol(bootstrap) {
             return Err(format!("`{bootstrap}`: {protocol} is no plain text"));
         }
-        Ok(ConnectionConfig::from_addresses(Address::parse_list(bootstrap)?, client_id))
+        Ok(ConnectionConfig::from_addresses(BrokerAddress::parse_list(bootstrap)?, client_id))
     }
 
     /// A plaintext configuration without a login for these addresses.
-    pub fn from_addresses(addresses: Vec<Address>, client_id: &str) -> ConnectionConfig {
+    pub fn from_addresses(addresses: Vec<BrokerAddress>, client_id: &str) -> ConnectionConfig {
         ConnectionConfig {
             addresses,
             client_id: client_id.to_owned(),
@@ -150,13 +150,13 @@ impl ConnectionConfig {
 
     /// The options of Kafka's own tools for this cluster: `HOST:PORT`, and a file for the rest.
     pub fn kafka_tool_options(&self) -> String {
-        let server = self.addresses.first().map(Address::to_string).unwrap_or_default();
+        let server = self.addresses.first().map(BrokerAddress::to_string).unwrap_or_default();
         let is_plain = self.tls.is_none() && self.account.is_none();
         if is_plain { server } else { format!("{server} --command-config FILE") }
     }
 
     /// The addresses, separated by commas.
     pub fn bootstrap_servers(&self) -> String {
-        self.addresses.iter().map(Address::to_string).collect::<Vec<_>>().join(",")
+        self.addresses.iter().map(BrokerAddress::to_string).collect::<Vec<_>>().join(",")
     }
 }

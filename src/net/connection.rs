@@ -6,7 +6,7 @@
 //!
 //! Not here: which connections exist, and timeouts.
 
-use super::address::Address;
+use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::{account, compat, tls};
 use bytes::{Bytes, BytesMut};
@@ -47,9 +47,9 @@ const SASL_AUTHENTICATE: i16 = 36;
 /// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95 %).
 const REAUTH_FRACTION: f64 = 0.85;
 
-/// The target of a call: a broker, or one of the addresses from the configuration.
+/// The target of a connection: a broker, a coordinator, or a bootstrap address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Destination {
+pub(super) enum ConnectionTarget {
     Broker(BrokerId),
     Coordinator(BrokerId),
     Bootstrap(usize),
@@ -63,14 +63,14 @@ pub(super) enum ConnectionEvent {
     },
     /// `was_open`: requests may have been sent on it.
     Closed {
-        destination: Destination,
+        destination: ConnectionTarget,
         connection_id: u64,
         error: RequestError,
         was_open: bool,
     },
 }
 
-/// A call for a connection's task.
+/// A request that waits for the task of its connection.
 pub(super) struct QueuedRequest {
     pub call: u64,
     pub request: Request,
@@ -148,10 +148,10 @@ impl ConnectError {
         ConnectError { kind, ..ConnectError::new(ConnectStep::Login, login_error) }
     }
 
-    /// The error as a client with this access has to read it: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
+    /// The error as it applies to this configuration: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
     /// brokers report that all the same.
-    pub(crate) fn clarify_for(self, access: &ConnectionConfig) -> ConnectError {
-        if access.has_client_certificate || self.kind != ConnectErrorKind::ClientCertRejected {
+    pub(crate) fn clarify_cert_error(self, config: &ConnectionConfig) -> ConnectError {
+        if config.has_client_certificate || self.kind != ConnectErrorKind::ClientCertRejected {
             return self;
         }
         ConnectError { reason: "it requires a client certificate: ssl.keystore.location".to_owned(), ..self }
@@ -171,17 +171,17 @@ impl fmt::Display for ConnectError {
 
 /// The activity on a connection, by which a timeout distinguishes a slow response from none.
 #[derive(Debug, Default)]
-pub struct ConnectionActivity {
+pub struct ConnectionStats {
     /// Bytes of responses received so far.
-    received: AtomicU64,
+    received_bytes: AtomicU64,
     /// The moment from which silence counts, in milliseconds of the driver's clock.
     last_activity_ms: AtomicU64,
 }
 
-impl ConnectionActivity {
+impl ConnectionStats {
     /// Bytes received so far.
-    pub fn received(&self) -> u64 {
-        self.received.load(Ordering::Relaxed)
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Ordering::Relaxed)
     }
 
     /// When the last byte came, or when our last request arrives at the latest, in milliseconds of the driver's clock.
@@ -193,7 +193,7 @@ impl ConnectionActivity {
 /// Records the activity of a connection against the driver's clock.
 #[derive(Debug, Clone)]
 pub struct ActivityTracker {
-    pub activity: Arc<ConnectionActivity>,
+    pub activity: Arc<ConnectionStats>,
     /// When the clock began.
     pub started_at: Instant,
 }
@@ -209,7 +209,7 @@ impl ActivityTracker {
     }
 
     fn record_received(&self, bytes: usize) {
-        self.activity.received.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.activity.received_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         self.activity.last_activity_ms.fetch_max(self.now_ms(), Ordering::Relaxed);
     }
 
@@ -220,10 +220,10 @@ impl ActivityTracker {
 }
 
 /// The versions of each API that a broker knows, by key.
-pub type SupportedVersions = BTreeMap<i16, (i16, i16)>;
+pub type ApiVersionRanges = BTreeMap<i16, (i16, i16)>;
 
 /// Resolves the name of a broker.
-pub async fn resolve(address: &Address) -> Result<Vec<SocketAddr>, ConnectError> {
+pub async fn resolve(address: &BrokerAddress) -> Result<Vec<SocketAddr>, ConnectError> {
     let future = tokio::net::lookup_host((address.host.as_str(), address.port));
     let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
     let found = found.map_err(|_| {
@@ -262,11 +262,11 @@ impl BrokerStream {
     /// Wraps a TCP stream, with TLS if the cluster requires it.
     pub async fn establish(
         stream: TcpStream,
-        address: &Address,
-        access: &ConnectionConfig,
+        address: &BrokerAddress,
+        config: &ConnectionConfig,
         tracker: ActivityTracker,
     ) -> Result<BrokerStream, ConnectError> {
-        let Some(tls) = &access.tls else {
+        let Some(tls) = &config.tls else {
             let (reader, writer) = stream.into_split();
             return Ok(BrokerStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption: None });
         };
@@ -287,7 +287,7 @@ impl BrokerStream {
     }
 
     /// Asks for the versions that the other side supports, in version 0, which every broker answers.
-    pub async fn fetch_versions(&mut self, client_id: &str) -> Result<SupportedVersions, ConnectError> {
+    pub async fn fetch_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
         let header = header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
@@ -302,7 +302,7 @@ impl BrokerStream {
         };
         match codec::decode_response(ApiKey::ApiVersions, 0, frame) {
             Ok((_, Response::ApiVersions(response))) => {
-                let versions: SupportedVersions =
+                let versions: ApiVersionRanges =
                     response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
                 match versions.contains_key(&ApiKey::Metadata.key()) {
                     true => Ok(versions),
@@ -320,19 +320,20 @@ impl BrokerStream {
     /// Logs in, if the cluster requires it.
     pub async fn login(
         &mut self,
-        access: &ConnectionConfig,
-        versions: &SupportedVersions,
+        config: &ConnectionConfig,
+        versions: &ApiVersionRanges,
     ) -> Result<Option<LoginSession>, ConnectError> {
-        let Some(mut login) = begin_login(access, versions).await? else { return Ok(None) };
-        for number in 0.. {
-            let frame = with_step_timeout(ConnectStep::Login, self.exchange(&login.request(number))).await?;
+        let Some(mut login) = begin_login(config, versions).await? else { return Ok(None) };
+        for correlation_id in 0.. {
+            let frame =
+                with_step_timeout(ConnectStep::Login, self.exchange(&login.next_request(correlation_id))).await?;
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
-                    access.account.iter().for_each(|account| account.on_login_success());
+                    config.account.iter().for_each(|account| account.on_login_success());
                     return Ok(session);
                 }
-                Err(login_error) => return Err(on_login_error(access, &login_error).await),
+                Err(login_error) => return Err(on_login_error(config, &login_error).await),
             }
         }
         unreachable!("an exchange has an end")
@@ -340,16 +341,16 @@ impl BrokerStream {
 }
 
 /// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
-pub async fn prefetch_token(access: &ConnectionConfig) -> Result<(), ConnectError> {
-    let Some(account) = &access.account else { return Ok(()) };
+pub async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectError> {
+    let Some(account) = &config.account else { return Ok(()) };
     account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectStep::Login, reason))
 }
 
 async fn begin_login(
-    access: &ConnectionConfig,
-    versions: &SupportedVersions,
+    config: &ConnectionConfig,
+    versions: &ApiVersionRanges,
 ) -> Result<Option<SaslLogin>, ConnectError> {
-    let Some(account) = &access.account else { return Ok(None) };
+    let Some(account) = &config.account else { return Ok(None) };
     if let Some(reason) = account.lockout_reason() {
         return Err(ConnectError {
             kind: ConnectErrorKind::AuthFailed,
@@ -358,13 +359,13 @@ async fn begin_login(
     }
     let credentials = account.credentials().await.map_err(|reason| ConnectError::new(ConnectStep::Login, reason))?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
-    let login = SaslLogin::new(account.mechanism, &credentials, &account::nonce(), &access.client_id, newest);
+    let login = SaslLogin::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
     login.map(Some).map_err(|login_error| ConnectError::from_login_error(&login_error))
 }
 
-async fn on_login_error(access: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
+async fn on_login_error(config: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
     let failure = ConnectError::from_login_error(login_error);
-    if let Some(account) = access.account.as_ref().filter(|_| failure.kind == ConnectErrorKind::AuthFailed) {
+    if let Some(account) = config.account.as_ref().filter(|_| failure.kind == ConnectErrorKind::AuthFailed) {
         account.on_login_failure(&failure.reason).await;
     }
     failure
@@ -375,46 +376,46 @@ fn header(api: ApiKey, version: i16, correlation_id: i32, client_id: &str) -> Re
 }
 
 /// What to do with the response to a request.
-enum PendingResponse {
-    /// Give it to the machine. An API, its version, and a name that an older version does not repeat.
+enum ResponseRoute {
+    /// Pass it to the client. An API, its version, and a name that an older version does not repeat.
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
     Login(oneshot::Sender<Bytes>),
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
-type InFlightRequests = Arc<Mutex<BTreeMap<i32, PendingResponse>>>;
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, ResponseRoute>>>;
 
-fn register_pending(in_flight: &InFlightRequests, correlation_id: i32, pending: PendingResponse) {
+fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ResponseRoute) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
 }
 
-/// A connection to a broker after all steps.
-pub(super) struct OpenConnection {
+/// A connection to a broker that has negotiated versions and logged in.
+pub(super) struct ReadyConnection {
     broker_stream: BrokerStream,
-    versions: SupportedVersions,
+    versions: ApiVersionRanges,
     session: Option<LoginSession>,
 }
 
-/// Takes all steps to a broker.
+/// Opens a connection to a broker: TCP, TLS, ApiVersions and the login.
 async fn open(
-    address: &Address,
-    access: &ConnectionConfig,
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
     tracker: ActivityTracker,
-) -> Result<OpenConnection, ConnectError> {
+) -> Result<ReadyConnection, ConnectError> {
     let addresses = resolve(address).await?;
-    prefetch_token(access).await?;
+    prefetch_token(config).await?;
     let stream = connect(&addresses).await?;
-    let mut broker_stream = BrokerStream::establish(stream, address, access, tracker)
+    let mut broker_stream = BrokerStream::establish(stream, address, config, tracker)
         .await
-        .map_err(|failure| failure.clarify_for(access))?;
+        .map_err(|failure| failure.clarify_cert_error(config))?;
     let versions =
-        broker_stream.fetch_versions(&access.client_id).await.map_err(|failure| failure.clarify_for(access))?;
-    let session = broker_stream.login(access, &versions).await?;
-    Ok(OpenConnection { broker_stream, versions, session })
+        broker_stream.fetch_versions(&config.client_id).await.map_err(|failure| failure.clarify_cert_error(config))?;
+    let session = broker_stream.login(config, &versions).await?;
+    Ok(ReadyConnection { broker_stream, versions, session })
 }
 
-impl OpenConnection {
+impl ReadyConnection {
     /// The versions of an API that the broker knows.
     pub(super) fn versions_of(&self, key: i16) -> Option<(i16, i16)> {
         self.versions.get(&key).copied()
@@ -427,21 +428,21 @@ impl OpenConnection {
 }
 
 /// Connects to the first of these addresses that accepts us. While one is silent, the next is tried in parallel. If all fail, returns the first error.
-pub(super) async fn open_first(
-    addresses: Vec<Address>,
-    access: &Arc<ConnectionConfig>,
+pub(super) async fn open_first_reachable(
+    addresses: Vec<BrokerAddress>,
+    config: &Arc<ConnectionConfig>,
     tracker: &ActivityTracker,
-) -> (Address, Result<OpenConnection, ConnectError>) {
-    let mut left = addresses.into_iter();
+) -> (BrokerAddress, Result<ReadyConnection, ConnectError>) {
+    let mut remaining = addresses.into_iter();
     let mut attempts = JoinSet::new();
-    let mut first_error: Option<(Address, ConnectError)> = None;
+    let mut first_error: Option<(BrokerAddress, ConnectError)> = None;
     loop {
-        let next = left.next();
+        let next = remaining.next();
         let is_last = next.is_none();
         if let Some(address) = next {
-            let (access, tracker) = (Arc::clone(access), tracker.clone());
+            let (config, tracker) = (Arc::clone(config), tracker.clone());
             attempts.spawn(async move {
-                let outcome = open(&address, &access, tracker).await;
+                let outcome = open(&address, &config, tracker).await;
                 (address, outcome)
             });
         }
@@ -468,19 +469,19 @@ pub(super) async fn open_first(
 
 /// Exchanges requests and responses until one side closes the connection.
 pub(super) async fn run_connection(
-    connection: OpenConnection,
-    access: &ConnectionConfig,
+    connection: ReadyConnection,
+    config: &ConnectionConfig,
     requests: mpsc::UnboundedReceiver<QueuedRequest>,
     events: &mpsc::UnboundedSender<ConnectionEvent>,
     tracker: ActivityTracker,
 ) -> Result<(), ConnectError> {
     // Only responses after the setup count as received.
-    tracker.activity.received.store(0, Ordering::Relaxed);
+    tracker.activity.received_bytes.store(0, Ordering::Relaxed);
     let in_flight = InFlightRequests::default();
-    let OpenConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } = connection;
+    let ReadyConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } = connection;
     let request_writer = RequestWriter {
         writer,
-        access,
+        config,
         versions,
         in_flight: &in_flight,
         events,
@@ -493,7 +494,7 @@ pub(super) async fn run_connection(
         result = request_writer.run(requests) => result,
         result = read_responses(reader, &in_flight, events, &tracker, &mut response_count) => result,
     };
-    match response_count == 0 && access.account.is_none() {
+    match response_count == 0 && config.account.is_none() {
         // Without a login, a listener that requires one answers only ApiVersions.
         true => outcome.map_err(|failure| {
             failure.with_reason_if_closed("it closed the connection before it answered: it may want a login")
@@ -510,8 +511,8 @@ fn reauth_deadline(session: Option<LoginSession>) -> Option<Instant> {
 /// The sending half of a connection.
 struct RequestWriter<'a> {
     writer: Box<dyn AsyncWrite + Send + Unpin>,
-    access: &'a ConnectionConfig,
-    versions: SupportedVersions,
+    config: &'a ConnectionConfig,
+    versions: ApiVersionRanges,
     in_flight: &'a InFlightRequests,
     events: &'a mpsc::UnboundedSender<ConnectionEvent>,
     tracker: &'a ActivityTracker,
@@ -542,7 +543,7 @@ impl RequestWriter<'_> {
         let encoded = match version {
             Some(version) => {
                 self.correlation_id = self.correlation_id.wrapping_add(1);
-                let header = header(api, version, self.correlation_id, &self.access.client_id);
+                let header = header(api, version, self.correlation_id, &self.config.client_id);
                 let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
                 let frame = codec::encode_request(&header, request)
@@ -557,10 +558,10 @@ impl RequestWriter<'_> {
         match encoded {
             Ok((version, name, frame)) => {
                 if queued.expects_response {
-                    register_pending(
+                    register_in_flight(
                         self.in_flight,
                         self.correlation_id,
-                        PendingResponse::Request(queued.call, api, version, name),
+                        ResponseRoute::Request(queued.call, api, version, name),
                     );
                 }
                 self.tracker.record_sent(frame.chunks.iter().map(Bytes::len).sum());
@@ -585,13 +586,13 @@ impl RequestWriter<'_> {
 
     /// Logs in again. Responses to earlier requests may still arrive meanwhile.
     async fn reauthenticate(&mut self) -> Result<(), ConnectError> {
-        let Some(mut login) = begin_login(self.access, &self.versions).await? else { return Ok(()) };
+        let Some(mut login) = begin_login(self.config, &self.versions).await? else { return Ok(()) };
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
-            register_pending(self.in_flight, self.correlation_id, PendingResponse::Login(sender));
+            register_in_flight(self.in_flight, self.correlation_id, ResponseRoute::Login(sender));
             let future = async {
-                self.writer.write_all(&login.request(self.correlation_id)).await?;
+                self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
                 receiver.await.map_err(|_| io::ErrorKind::UnexpectedEof.into())
             };
@@ -603,7 +604,7 @@ impl RequestWriter<'_> {
                     self.reauth_at = reauth_deadline(session);
                     return Ok(());
                 }
-                Err(login_error) => return Err(on_login_error(self.access, &login_error).await),
+                Err(login_error) => return Err(on_login_error(self.config, &login_error).await),
             }
         }
     }
@@ -624,8 +625,8 @@ async fn read_responses(
         let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
-            Some(PendingResponse::Request(call, api, version, name)) => (call, api, version, name),
-            Some(PendingResponse::Login(login)) => {
+            Some(ResponseRoute::Request(call, api, version, name)) => (call, api, version, name),
+            Some(ResponseRoute::Login(login)) => {
                 let _ = login.send(frame);
                 continue;
             }

@@ -2,13 +2,13 @@
 
 use crate::account::CredentialSource;
 use crate::config::ConnectionConfig;
-use kafkarium_admin::rights::{AccessRight, shell_quote};
+use kafkarium_admin::permissions::{RequiredAcl, shell_quote};
 use kafkarium_protocol::error::ErrorCode;
 
 impl ConnectionConfig {
     /// The command of Kafka's own tool that grants a right to this connection's user.
-    pub fn grant_command(&self, right: &AccessRight) -> String {
-        let AccessRight { operation, resource } = right;
+    pub fn grant_command(&self, right: &RequiredAcl) -> String {
+        let RequiredAcl { operation, resource } = right;
         let principal = shell_quote(&format!("User:{}", self.user_name().unwrap_or("NAME")));
         let (server, options) = (self.kafka_tool_options(), resource.kafka_acls_options());
         format!(
@@ -17,7 +17,7 @@ impl ConnectionConfig {
     }
 
     /// An error message that names a missing right and how to get it.
-    pub fn denial_message(&self, right: &AccessRight) -> String {
+    pub fn denial_message(&self, right: &RequiredAcl) -> String {
         let (principal, code) = (self.user_name().unwrap_or("this user"), right.resource.authorization_error());
         format!(
             "{principal} lacks the right {right} ({code}). An administrator gives it:\n  {}",
@@ -27,13 +27,13 @@ impl ConnectionConfig {
 
     /// The error of a producer or consumer of a topic, with the missing right by its name: on the topic, or on its group if it has one. An error about
     /// the cluster, when a producer may not write to a topic, concerns its producer id (KIP-679), not its user.
-    pub fn explain_denial(&self, reason: String, of_topic: AccessRight, group: Option<&str>) -> String {
+    pub fn explain_denial(&self, reason: String, topic_acl: RequiredAcl, group: Option<&str>) -> String {
         let position = |error: ErrorCode| reason.find(error.name());
-        let of_group =
-            group.and_then(|group| Some((position(ErrorCode::GroupAuthorizationFailed)?, AccessRight::to_join(group))));
+        let group_acl = group
+            .and_then(|group| Some((position(ErrorCode::GroupAuthorizationFailed)?, RequiredAcl::group_read(group))));
         let in_topic =
             position(ErrorCode::TopicAuthorizationFailed).or_else(|| position(ErrorCode::ClusterAuthorizationFailed));
-        match of_group.or_else(|| Some((in_topic?, of_topic))) {
+        match group_acl.or_else(|| Some((in_topic?, topic_acl))) {
             Some((position, missing)) => format!("{}{}", &reason[..position], self.denial_message(&missing)),
             None => reason,
         }

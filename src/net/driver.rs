@@ -1,13 +1,13 @@
-//! [`ClientDriver`]: runs a state machine of `client/` over TCP.
+//! [`TcpDriver`]: runs a state machine of `client/` over TCP.
 //!
 //! There is one connection per broker, and another one to a group's coordinator. If a request times out, its connection is closed, because a broker
 //! that is cut off sends no error. A response that arrives slowly does not time out. At the start, an address that does not answer delays the others
 //! by one second.
 
-use crate::address::Address;
+use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionActivity, ConnectionEvent, Destination,
+    self, ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionEvent, ConnectionStats, ConnectionTarget,
     QueuedRequest,
 };
 use kafkarium_client::address_rotation::AddressRotation;
@@ -24,29 +24,29 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
 const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
 
-struct Connection {
+struct ConnectionHandle {
     connection_id: u64,
     requests: mpsc::UnboundedSender<QueuedRequest>,
     in_flight: VecDeque<u64>,
     task: tokio::task::JoinHandle<()>,
-    activity: Arc<ConnectionActivity>,
+    activity: Arc<ConnectionStats>,
 }
 
-/// The timeout of a call.
-struct Deadline {
+/// The timeout of a request.
+struct RequestDeadline {
     at: Instant,
     /// How long a broker may be silent.
     timeout: Duration,
-    destination: Destination,
+    destination: ConnectionTarget,
 }
 
 /// Runs a client state machine against a cluster over TCP.
-pub struct ClientDriver<M> {
+pub struct TcpDriver<M> {
     pub client: M,
     config: Arc<ConnectionConfig>,
-    addresses: BTreeMap<BrokerId, Address>,
-    connections: BTreeMap<Destination, Connection>,
-    deadlines: BTreeMap<u64, Deadline>,
+    addresses: BTreeMap<BrokerId, BrokerAddress>,
+    connections: BTreeMap<ConnectionTarget, ConnectionHandle>,
+    deadlines: BTreeMap<u64, RequestDeadline>,
     started_at: Instant,
     rotation: AddressRotation,
     last_connection_id: u64,
@@ -61,22 +61,22 @@ pub struct ClientDriver<M> {
     received_bytes: u64,
 }
 
-impl<M: Client> ClientDriver<M> {
+impl<M: Client> TcpDriver<M> {
     /// A driver for a cluster with plain text, such as our own: `HOST:PORT`, several separated by commas. With an invalid address, every
     /// request fails.
-    pub fn new(client: M, bootstrap: &str, client_id: &str) -> ClientDriver<M> {
-        let access = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
-            ConnectionConfig::from_addresses(vec![Address { host: bootstrap.to_owned(), port: 0 }], client_id)
+    pub fn new(client: M, bootstrap: &str, client_id: &str) -> TcpDriver<M> {
+        let config = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
+            ConnectionConfig::from_addresses(vec![BrokerAddress { host: bootstrap.to_owned(), port: 0 }], client_id)
         });
-        ClientDriver::open(client, access)
+        TcpDriver::open(client, config)
     }
 
-    /// A driver for a cluster with this access. It does not connect yet.
-    pub fn open(client: M, access: ConnectionConfig) -> ClientDriver<M> {
+    /// A driver with this connection configuration. It does not connect yet.
+    pub fn open(client: M, config: ConnectionConfig) -> TcpDriver<M> {
         let (event_sender, event) = mpsc::unbounded_channel();
-        ClientDriver {
+        TcpDriver {
             client,
-            config: Arc::new(access),
+            config: Arc::new(config),
             addresses: BTreeMap::new(),
             connections: BTreeMap::new(),
             deadlines: BTreeMap::new(),
@@ -97,14 +97,15 @@ impl<M: Client> ClientDriver<M> {
         &self.config
     }
 
-    /// The machine's clock, in milliseconds.
+    /// The client's clock, in milliseconds.
     pub fn now_ms(&self) -> u64 {
         u64::try_from(self.started_at.elapsed().as_millis()).expect("less than 584 million years")
     }
 
     /// Bytes received from brokers, including those of incomplete responses.
     pub fn received_bytes(&self) -> u64 {
-        self.received_bytes + self.connections.values().map(|connection| connection.activity.received()).sum::<u64>()
+        self.received_bytes
+            + self.connections.values().map(|connection| connection.activity.received_bytes()).sum::<u64>()
     }
 
     /// Whether a broker has refused our credentials.
@@ -122,13 +123,13 @@ impl<M: Client> ClientDriver<M> {
         self.last_failure.as_deref()
     }
 
-    /// Runs the machine, then waits for a response, the machine's next timer or `limit`. The future is cancel-safe: no response is
+    /// Polls the client, then waits for a response, the client's next timer or `limit`. The future is cancel-safe: no response is
     /// lost.
     pub async fn step(&mut self, limit: Duration) {
         let now_ms = self.now_ms();
         let output = self.client.poll(now_ms);
         for (broker, host, port) in output.addresses {
-            self.addresses.insert(broker, Address { host, port });
+            self.addresses.insert(broker, BrokerAddress { host, port });
         }
         let called = !output.requests.is_empty();
         let mut has_failed = false;
@@ -156,7 +157,7 @@ impl<M: Client> ClientDriver<M> {
     }
 
     /// Closes each connection once its requests are written, or after a few seconds: requests without a response would be lost otherwise.
-    pub async fn finish(&mut self) {
+    pub async fn flush_and_close(&mut self) {
         let until = Instant::now() + WRITE_TIMEOUT;
         for connection in std::mem::take(&mut self.connections).into_values() {
             drop(connection.requests);
@@ -167,15 +168,15 @@ impl<M: Client> ClientDriver<M> {
         }
     }
 
-    fn resolve_target(&mut self, to: RequestTarget) -> Destination {
+    fn resolve_target(&mut self, to: RequestTarget) -> ConnectionTarget {
         match to {
-            RequestTarget::Broker(broker) => Destination::Broker(broker),
-            RequestTarget::Coordinator(broker) => Destination::Coordinator(broker),
+            RequestTarget::Broker(broker) => ConnectionTarget::Broker(broker),
+            RequestTarget::Coordinator(broker) => ConnectionTarget::Coordinator(broker),
             RequestTarget::Any => {
-                let given = self.config.addresses.len();
-                let index = self.rotation.next_index(given + self.addresses.len());
-                let known = index.checked_sub(given).and_then(|index| self.addresses.keys().nth(index));
-                known.map_or(Destination::Bootstrap(index), |broker| Destination::Broker(*broker))
+                let bootstrap_count = self.config.addresses.len();
+                let index = self.rotation.next_index(bootstrap_count + self.addresses.len());
+                let known = index.checked_sub(bootstrap_count).and_then(|index| self.addresses.keys().nth(index));
+                known.map_or(ConnectionTarget::Bootstrap(index), |broker| ConnectionTarget::Broker(*broker))
             }
         }
     }
@@ -184,28 +185,31 @@ impl<M: Client> ClientDriver<M> {
     fn dispatch(&mut self, call: OutgoingRequest) -> bool {
         self.was_unreachable = false;
         if let Some((_, error)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
-            self.fail(call.id, error.clone());
+            self.fail_request(call.id, error.clone());
             return false;
         }
         if self.config.is_read_only && config::is_mutating(&call.request) {
             let api = call.request.api().name();
             let message = format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent");
-            self.fail(call.id, RequestError::new(RequestErrorKind::ReadOnly, message));
+            self.fail_request(call.id, RequestError::new(RequestErrorKind::ReadOnly, message));
             return false;
         }
         let destination = self.resolve_target(call.to);
         if !self.connections.contains_key(&destination) {
-            let addresses: Vec<Address> = match &destination {
-                Destination::Broker(broker) | Destination::Coordinator(broker) => {
+            let addresses: Vec<BrokerAddress> = match &destination {
+                ConnectionTarget::Broker(broker) | ConnectionTarget::Coordinator(broker) => {
                     self.addresses.get(broker).cloned().into_iter().collect()
                 }
-                Destination::Bootstrap(first) => {
-                    let given = self.config.addresses.iter();
-                    given.clone().skip(*first).chain(given.take(*first)).cloned().collect()
+                ConnectionTarget::Bootstrap(first) => {
+                    let bootstrap = self.config.addresses.iter();
+                    bootstrap.clone().skip(*first).chain(bootstrap.take(*first)).cloned().collect()
                 }
             };
             if addresses.is_empty() {
-                self.fail(call.id, RequestError::connection(format!("the address of {destination:?} is not known")));
+                self.fail_request(
+                    call.id,
+                    RequestError::connection(format!("the address of {destination:?} is not known")),
+                );
                 return false;
             }
             self.connect(destination.clone(), addresses);
@@ -214,7 +218,7 @@ impl<M: Client> ClientDriver<M> {
         if call.expects_response {
             connection.in_flight.push_back(call.id);
             let timeout = Duration::from_millis(call.timeout_ms);
-            self.deadlines.insert(call.id, Deadline { at: Instant::now() + timeout, timeout, destination });
+            self.deadlines.insert(call.id, RequestDeadline { at: Instant::now() + timeout, timeout, destination });
         }
         let queued = QueuedRequest { call: call.id, request: call.request, expects_response: call.expects_response };
         // A connection that has just closed reports this in its own message.
@@ -222,17 +226,17 @@ impl<M: Client> ClientDriver<M> {
         true
     }
 
-    fn connect(&mut self, destination: Destination, addresses: Vec<Address>) {
+    fn connect(&mut self, destination: ConnectionTarget, addresses: Vec<BrokerAddress>) {
         self.last_connection_id += 1;
         let connection_id = self.last_connection_id;
         let (requests, receiver) = mpsc::unbounded_channel();
-        let (event_sender, access, at) = (self.event_sender.clone(), Arc::clone(&self.config), destination.clone());
+        let (event_sender, config, at) = (self.event_sender.clone(), Arc::clone(&self.config), destination.clone());
         let tracker = ActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
         let task = tokio::spawn(async move {
-            let (address, opened) = connection::open_first(addresses, &access, &tracker).await;
+            let (address, opened) = connection::open_first_reachable(addresses, &config, &tracker).await;
             let ended = match opened {
-                Ok(opened) => connection::run_connection(opened, &access, receiver, &event_sender, tracker).await,
+                Ok(opened) => connection::run_connection(opened, &config, receiver, &event_sender, tracker).await,
                 Err(error) => Err(error),
             };
             let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectStep::Requests);
@@ -245,15 +249,17 @@ impl<M: Client> ClientDriver<M> {
             };
             let _ = event_sender.send(ConnectionEvent::Closed { destination: at, connection_id, error, was_open });
         });
-        self.connections
-            .insert(destination, Connection { connection_id, requests, in_flight: VecDeque::new(), task, activity });
+        self.connections.insert(
+            destination,
+            ConnectionHandle { connection_id, requests, in_flight: VecDeque::new(), task, activity },
+        );
     }
 
     fn handle_event(&mut self, event: ConnectionEvent) {
         match event {
             ConnectionEvent::Completed { call, result } => {
                 self.auth_backoff = None;
-                if let Some(Deadline { destination, .. }) = self.deadlines.remove(&call) {
+                if let Some(RequestDeadline { destination, .. }) = self.deadlines.remove(&call) {
                     if let Some(connection) = self.connections.get_mut(&destination) {
                         connection.in_flight.retain(|waiting| *waiting != call);
                     }
@@ -277,18 +283,18 @@ impl<M: Client> ClientDriver<M> {
         }
     }
 
-    fn close(&mut self, destination: &Destination, error: RequestError) {
+    fn close(&mut self, destination: &ConnectionTarget, error: RequestError) {
         let Some(connection) = self.connections.remove(destination) else { return };
         connection.task.abort();
-        self.received_bytes += connection.activity.received();
+        self.received_bytes += connection.activity.received_bytes();
         self.rotation.on_connection_closed();
         for call in connection.in_flight {
-            self.fail(call, error.clone());
+            self.fail_request(call, error.clone());
         }
         self.last_failure = Some(error.message);
     }
 
-    fn fail(&mut self, call: u64, error: RequestError) {
+    fn fail_request(&mut self, call: u64, error: RequestError) {
         self.deadlines.remove(&call);
         let now_ms = self.now_ms();
         self.client.on_result(now_ms, call, RequestResult::Failed(error));
@@ -296,7 +302,7 @@ impl<M: Client> ClientDriver<M> {
 
     fn expire_requests(&mut self) {
         let now = Instant::now();
-        let mut late = Vec::new();
+        let mut expired = Vec::new();
         for deadline in self.deadlines.values_mut().filter(|deadline| deadline.at <= now) {
             let last_activity_ms = self
                 .connections
@@ -304,16 +310,16 @@ impl<M: Client> ClientDriver<M> {
                 .map_or(0, |connection| connection.activity.last_activity_ms());
             deadline.at = self.started_at + Duration::from_millis(last_activity_ms) + deadline.timeout;
             if deadline.at <= now {
-                late.push(deadline.destination.clone());
+                expired.push(deadline.destination.clone());
             }
         }
-        for destination in late {
+        for destination in expired {
             self.close(&destination, RequestError::connection("no answer in time"));
         }
     }
 }
 
-impl<M> Drop for ClientDriver<M> {
+impl<M> Drop for TcpDriver<M> {
     fn drop(&mut self) {
         for connection in self.connections.values() {
             connection.task.abort();

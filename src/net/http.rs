@@ -10,7 +10,11 @@ use ureq::tls::{Certificate, RootCerts, TlsConfig};
 ///
 /// # Errors
 /// If the system has none.
-pub fn agent(url: &str, trusted: Option<&[CertificateDer<'static>]>, limit: Duration) -> Result<ureq::Agent, String> {
+pub fn build_agent(
+    url: &str,
+    trusted: Option<&[CertificateDer<'static>]>,
+    timeout: Duration,
+) -> Result<ureq::Agent, String> {
     let mut tls = TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(crypto_provider()));
     if url.starts_with("https:") {
         let roots = match trusted {
@@ -21,7 +25,7 @@ pub fn agent(url: &str, trusted: Option<&[CertificateDer<'static>]>, limit: Dura
         tls = tls.root_certs(RootCerts::Specific(Arc::new(roots)));
     }
     let config = ureq::Agent::config_builder()
-        .timeout_global(Some(limit))
+        .timeout_global(Some(timeout))
         // A redirect could send the secret to another server.
         .max_redirects(0)
         .http_status_as_error(false)

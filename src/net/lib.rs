@@ -1,6 +1,6 @@
 //! Client connections to any Kafka cluster, with TLS and a login if the cluster needs them. No other crate connects to a broker.
 //!
-//! [`ClientDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
+//! [`TcpDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
 //! [`client_config`] reads the settings of a connection from the files of Kafka's clients.
 //!
 //! Not here: which requests a client sends.
@@ -15,19 +15,19 @@ pub mod client_config;
 mod compat;
 pub mod config;
 pub mod connection;
+pub mod connection_check;
 mod denial;
 mod driver;
 pub mod http;
-pub mod probe;
 pub mod scram_users;
 pub mod tcp_transport;
 pub mod tls;
 pub mod token;
-mod token_output;
+mod token_parser;
 pub mod topic_lock;
 pub mod x509;
 
-pub use driver::ClientDriver;
+pub use driver::TcpDriver;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

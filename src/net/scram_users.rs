@@ -4,7 +4,7 @@
 //!
 //! Not here: the users' rights.
 
-use super::account::nonce;
+use super::account::random_nonce;
 use super::blocking::BlockingConnection;
 use super::config::ConnectionConfig;
 use bytes::Bytes;
@@ -13,8 +13,8 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 };
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_admin::rights::{AccessRight, Resource};
-use kafkarium_admin::{format_table, text};
+use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
+use kafkarium_admin::{format_table, str_bytes};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::CredentialJson;
@@ -39,7 +39,7 @@ fn check_error(
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
         ErrorCode::ClusterAuthorizationFailed => {
-            Err(connection.config().denial_message(&AccessRight::new(right, Resource::Cluster)))
+            Err(connection.config().denial_message(&RequiredAcl::new(right, ProtectedResource::Cluster)))
         }
         error => {
             let message = message.map(|message| format!(": {message}")).unwrap_or_default();
@@ -74,7 +74,7 @@ fn mechanism_name(code: i8) -> String {
     mechanism_from_code(code).map_or_else(|| format!("mechanism {code}"), |mechanism| mechanism.name().to_owned())
 }
 
-fn code_of(mechanism: SaslMechanism) -> Result<i8, String> {
+fn scram_code(mechanism: SaslMechanism) -> Result<i8, String> {
     mechanism_code(mechanism).ok_or_else(|| format!("{mechanism} keeps no passwords in the cluster"))
 }
 
@@ -89,11 +89,11 @@ pub fn set_password(
     password: &Secret,
     connection: &mut BlockingConnection,
 ) -> Result<(), String> {
-    let code = code_of(mechanism)?;
-    let salt = nonce();
+    let code = scram_code(mechanism)?;
+    let salt = random_nonce();
     let salted = mechanism.salted_password(password.reveal(), salt.as_bytes(), iterations).unwrap_or_default();
     let credential = ScramCredentialUpsertion::default()
-        .with_name(text(user))
+        .with_name(str_bytes(user))
         .with_mechanism(code)
         .with_iterations(i32::try_from(iterations.get()).unwrap_or(i32::MAX))
         .with_salt(Bytes::from(salt.into_bytes()))
@@ -112,7 +112,8 @@ pub fn delete_credentials(
 ) -> Result<(), String> {
     mechanisms.iter().try_for_each(|mechanism| {
         // One by one: a controller accepts a user once a request (`ScramControlManager`).
-        let deletion = ScramCredentialDeletion::default().with_name(text(user)).with_mechanism(code_of(*mechanism)?);
+        let deletion =
+            ScramCredentialDeletion::default().with_name(str_bytes(user)).with_mechanism(scram_code(*mechanism)?);
         alter_credentials(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), connection)
     })
 }
@@ -138,7 +139,7 @@ pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config
 }
 
 /// Runs a command about SCRAM users.
-pub(crate) fn run_users(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
+pub(crate) fn run_user_command(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
     let reply = BlockingConnection::open(config).and_then(|mut connection| match command {
         CredentialCommand::List => list_users(&mut connection),
         CredentialCommand::Remove { name } => remove_user(name, &mut connection),

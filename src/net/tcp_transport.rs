@@ -6,8 +6,8 @@
 //! Not here: connections (`driver`).
 
 use crate::config::ConnectionConfig;
-use crate::{ClientDriver, scram_users, wall_ms};
-use kafkarium_admin::{AdminError, Transport, rights};
+use crate::{TcpDriver, scram_users, wall_ms};
+use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_command::{CredentialCommand, Reply};
@@ -38,7 +38,7 @@ const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
 /// The least time for a single request.
 const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
 
-/// One request at a time, as a machine for the driver.
+/// One request at a time, as a state machine for the driver.
 #[derive(Default)]
 struct SingleRequestClient {
     pending: Option<(RequestTarget, Request)>,
@@ -83,7 +83,7 @@ impl Client for SingleRequestClient {
         match result {
             RequestResult::Response(response) => {
                 let found = MetadataCache::default().update(&response);
-                self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
+                self.known_brokers.extend(found.iter().map(|(start_fake_broker, ..)| *start_fake_broker));
                 if let Response::Metadata(metadata) = &*response {
                     self.controller =
                         Some(BrokerId(metadata.controller_id.0)).filter(|id| self.known_brokers.contains(id));
@@ -102,7 +102,7 @@ impl Client for SingleRequestClient {
 }
 
 /// Whether a request changes nothing, so that it can be repeated.
-fn is_read_only(api: ApiKey) -> bool {
+fn is_read_only_api(api: ApiKey) -> bool {
     matches!(
         api,
         ApiKey::Metadata
@@ -120,7 +120,7 @@ fn is_read_only(api: ApiKey) -> bool {
 
 /// A connection to a cluster over TCP.
 pub struct TcpTransport {
-    driver: ClientDriver<SingleRequestClient>,
+    driver: TcpDriver<SingleRequestClient>,
     runtime: Runtime,
     started_at: Instant,
     /// How long one command may repeat requests.
@@ -135,15 +135,15 @@ pub struct TcpTransport {
 impl TcpTransport {
     /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
-        TcpTransport::from_driver(ClientDriver::new(SingleRequestClient::default(), bootstrap, client_id))
+        TcpTransport::from_driver(TcpDriver::new(SingleRequestClient::default(), bootstrap, client_id))
     }
 
-    /// A cluster with this access. It does not connect yet.
-    pub fn open(access: ConnectionConfig) -> io::Result<TcpTransport> {
-        let may_change = !access.is_read_only;
+    /// A transport with this connection configuration. It does not connect yet.
+    pub fn open(config: ConnectionConfig) -> io::Result<TcpTransport> {
+        let may_change = !config.is_read_only;
         Ok(TcpTransport {
             may_change,
-            ..TcpTransport::from_driver(ClientDriver::open(SingleRequestClient::default(), access))?
+            ..TcpTransport::from_driver(TcpDriver::open(SingleRequestClient::default(), config))?
         })
     }
 
@@ -157,7 +157,7 @@ impl TcpTransport {
         TcpTransport { timeout: RETRY_TIME_MIN, on_long_wait: Some(warn), ..self }
     }
 
-    fn from_driver(driver: ClientDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
+    fn from_driver(driver: TcpDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (started_at, last_request) = (Instant::now(), None);
         let (on_long_wait, has_warned) = (None, false);
@@ -194,20 +194,20 @@ impl TcpTransport {
         self.request_within(to, request, left, REQUEST_TIMEOUT_MS)
     }
 
-    /// Sends a request, repeats it for `left`, and waits `timeout_ms` for each response.
+    /// Sends a request, repeats it for `retry_time`, and waits `timeout_ms` for each response.
     fn request_within(
         &mut self,
         to: RequestTarget,
         request: Request,
-        left: Duration,
+        retry_time: Duration,
         timeout_ms: u64,
     ) -> Result<Response, RequestError> {
-        let reads = is_read_only(request.api());
+        let reads = is_read_only_api(request.api());
         let now_ms = self.driver.now_ms();
-        let left_ms = u64::try_from(left.as_millis()).expect("seconds");
+        let retry_ms = u64::try_from(retry_time.as_millis()).expect("seconds");
         let client = &mut self.driver.client;
         client.timeout_ms = timeout_ms;
-        client.retry_until_ms = if reads { now_ms + left_ms } else { 0 };
+        client.retry_until_ms = if reads { now_ms + retry_ms } else { 0 };
         client.not_before_ms = 0;
         client.pending = Some((to, request));
         client.outcome = None;
@@ -224,22 +224,24 @@ impl TcpTransport {
 
     /// The broker for a request, once its address is known.
     fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, RequestError> {
-        let changes = to == RequestTarget::Any && !is_read_only(api);
+        let changes = to == RequestTarget::Any && !is_read_only_api(api);
         let known = &self.driver.client.known_brokers;
         let found = match to {
             RequestTarget::Any => !known.is_empty(),
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => known.contains(&broker),
+            RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker) => {
+                known.contains(&start_fake_broker)
+            }
         };
         // The controller may have moved since the last time.
         if !found || changes {
-            self.request_with_retries(RequestTarget::Any, MetadataCache::request(Some(&[]), false))?;
+            self.request_with_retries(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false))?;
         }
         let client = &self.driver.client;
         match to {
-            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker)
-                if !client.known_brokers.contains(&broker) =>
+            RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker)
+                if !client.known_brokers.contains(&start_fake_broker) =>
             {
-                Err(RequestError::connection(format!("there is no broker {broker}, or it is not running")))
+                Err(RequestError::connection(format!("there is no broker {start_fake_broker}, or it is not running")))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
             RequestTarget::Any if changes => Ok(client.controller.map_or(to, RequestTarget::Broker)),
@@ -250,7 +252,7 @@ impl TcpTransport {
 
 impl Transport for TcpTransport {
     fn run_scram_command(&mut self, command: &CredentialCommand) -> Reply {
-        scram_users::run_users(command, self.connection_config())
+        scram_users::run_user_command(command, self.connection_config())
     }
 
     fn wall_ms(&self) -> Option<i64> {
@@ -266,7 +268,7 @@ impl Transport for TcpTransport {
     }
 
     fn explain_denial(&self, error: ErrorCode, message: &str) -> Option<String> {
-        let right = rights::denied_right(self.last_request.as_ref()?, error, message)?;
+        let right = permissions::denied_acl(self.last_request.as_ref()?, error, message)?;
         Some(self.driver.config().denial_message(&right))
     }
 
@@ -284,7 +286,7 @@ impl Transport for TcpTransport {
 
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.last_request = Some(request.clone());
-        let changes = to == RequestTarget::Any && !is_read_only(request.api());
+        let changes = to == RequestTarget::Any && !is_read_only_api(request.api());
         loop {
             let found = self.resolve_target(to, request.api())?;
             match self.request_with_retries(found, request.clone()) {
@@ -326,7 +328,7 @@ mod tests {
 
     /// A broker that knows one topic, and answers only ApiVersions and Metadata. With a `dead_port` port, where nothing listens, the first Metadata
     /// names a controller there.
-    fn serve(mut stream: TcpStream, port: u16, dead_port: &AtomicU16) {
+    fn serve_fake_broker(mut stream: TcpStream, port: u16, dead_port: &AtomicU16) {
         let mut length = [0_u8; 4];
         while stream.read_exact(&mut length).is_ok() {
             let mut frame = vec![0_u8; usize::try_from(u32::from_be_bytes(length)).expect("small")];
@@ -340,14 +342,17 @@ mod tests {
                     Response::ApiVersions(ApiVersionsResponse::default().with_api_keys(keys))
                 }
                 Request::Metadata(_) => {
-                    let broker = |id, port| {
+                    let start_fake_broker = |id, port| {
                         MetadataResponseBroker::default()
                             .with_node_id(WireBrokerId(id))
                             .with_host(StrBytes::from_static_str("127.0.0.1"))
                             .with_port(i32::from(port))
                     };
                     let dead_port = Some(dead_port.swap(0, Ordering::Relaxed)).filter(|port| *port > 0);
-                    let brokers = [broker(1, port)].into_iter().chain(dead_port.map(|port| broker(2, port))).collect();
+                    let brokers = [start_fake_broker(1, port)]
+                        .into_iter()
+                        .chain(dead_port.map(|port| start_fake_broker(2, port)))
+                        .collect();
                     let name = TopicName(StrBytes::from_static_str("orders"));
                     let topic = MetadataResponseTopic::default().with_name(Some(name));
                     Response::Metadata(
@@ -373,13 +378,13 @@ mod tests {
         listener.local_addr().expect("an address").port()
     }
 
-    fn broker(dead_port: u16) -> String {
+    fn start_fake_broker(dead_port: u16) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("bound");
         let (port, dead_port) = (port_of(&listener), Arc::new(AtomicU16::new(dead_port)));
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let dead_port = Arc::clone(&dead_port);
-                std::thread::spawn(move || serve(stream, port, &dead_port));
+                std::thread::spawn(move || serve_fake_broker(stream, port, &dead_port));
             }
         });
         format!("127.0.0.1:{port}")
@@ -389,20 +394,22 @@ mod tests {
     fn an_undelivered_change_is_sent_to_the_next_controller() {
         // The listener is closed again at once.
         let dead_port = port_of(&TcpListener::bind("127.0.0.1:0").expect("bound"));
-        let Reply::Failed { reason, .. } = run("topic delete orders", &broker(dead_port)) else { panic!("done") };
+        let Reply::Failed { reason, .. } = run("topic delete orders", &start_fake_broker(dead_port)) else {
+            panic!("done")
+        };
         assert!(reason.contains("does not serve DeleteTopics"), "another one was asked: {reason}");
     }
 
     #[test]
     fn a_silent_address_delays_only_briefly() {
         let silent = TcpListener::bind("127.0.0.1:0").expect("bound");
-        let addresses = format!("127.0.0.1:{},{}", port_of(&silent), broker(0));
+        let addresses = format!("127.0.0.1:{},{}", port_of(&silent), start_fake_broker(0));
         assert!(matches!(run("topic list", &addresses), Reply::Done { text, .. } if text.contains("orders")));
     }
 
     #[test]
     fn a_remote_cluster_is_queried_over_tcp() {
-        let bootstrap = broker(0);
+        let bootstrap = start_fake_broker(0);
         assert!(matches!(run("topic list", &bootstrap), Reply::Done { text, .. } if text.contains("orders")));
         let Reply::Failed { reason, .. } = run("config describe broker 7", &bootstrap) else { panic!("done") };
         assert_eq!(reason, "there is no broker 7, or it is not running");

@@ -66,7 +66,7 @@ impl ClientIdentity {
 #[derive(Default)]
 pub struct TlsOptions {
     /// The trusted authorities; `None`: those of the system.
-    pub trusted: Option<Vec<CertificateDer<'static>>>,
+    pub trusted_cas: Option<Vec<CertificateDer<'static>>>,
     /// Our certificate.
     pub identity: Option<ClientIdentity>,
     pub verification: CertVerification,
@@ -78,28 +78,28 @@ pub struct TlsOptions {
 
 /// The TLS configuration for all connections to a cluster.
 #[derive(Clone)]
-pub struct TlsClient {
+pub struct TlsClientConfig {
     config: Arc<ClientConfig>,
     verification: CertVerification,
 }
 
-impl fmt::Debug for TlsClient {
+impl fmt::Debug for TlsClientConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tls").field("checks", &self.verification).finish_non_exhaustive()
     }
 }
 
-impl TlsClient {
+impl TlsClientConfig {
     /// Prepares the configuration of all connections.
     ///
     /// # Errors
     /// Which option is not available.
-    pub fn new(options: TlsOptions) -> Result<TlsClient, String> {
+    pub fn new(options: TlsOptions) -> Result<TlsClientConfig, String> {
         let provider = Arc::new(provider(&options.cipher_suites)?);
-        let versions = versions(&options.protocols)?;
-        let verifier = ServerVerifier::new(options.trusted, options.verification, &provider)?;
+        let enabled = protocol_versions(&options.protocols)?;
+        let verifier = BrokerCertVerifier::new(options.trusted_cas, options.verification, &provider)?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(&versions)
+            .with_protocol_versions(&enabled)
             .map_err(|error| format!("no cipher suite is left: {error}"))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
@@ -109,7 +109,7 @@ impl TlsClient {
             }
             None => builder.with_no_client_auth(),
         };
-        Ok(TlsClient { config: Arc::new(config), verification: options.verification })
+        Ok(TlsClientConfig { config: Arc::new(config), verification: options.verification })
     }
 
     /// Which checks a broker's certificate has to pass.
@@ -140,32 +140,32 @@ pub fn crypto_provider() -> CryptoProvider {
 
 /// The same with only these cipher suites.
 fn provider(names: &[String]) -> Result<CryptoProvider, String> {
-    let mut provider = crypto_provider();
+    let mut restricted = crypto_provider();
     if !names.is_empty() {
         // `rustls` names those of TLS 1.3 `TLS13_…`, the standard `TLS_…`.
         let name = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
-        provider.cipher_suites.retain(|suite| names.contains(&name(suite)));
-        if provider.cipher_suites.is_empty() {
+        restricted.cipher_suites.retain(|suite| names.contains(&name(suite)));
+        if restricted.cipher_suites.is_empty() {
             let known: Vec<String> = rustls::crypto::ring::DEFAULT_CIPHER_SUITES.iter().map(name).collect();
             return Err(format!("none of these cipher suites is spoken here, but {}", known.join(", ")));
         }
     }
-    Ok(provider)
+    Ok(restricted)
 }
 
-fn versions(names: &[String]) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
+fn protocol_versions(names: &[String]) -> Result<Vec<&'static SupportedProtocolVersion>, String> {
     let known = [("TLSv1.3", &rustls::version::TLS13), ("TLSv1.2", &rustls::version::TLS12)];
     let is_wanted = |name: &str| names.is_empty() || names.iter().any(|wanted| wanted.eq_ignore_ascii_case(name));
-    let versions: Vec<_> = known.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, version)| version).collect();
-    if versions.is_empty() {
+    let enabled: Vec<_> = known.into_iter().filter(|(name, _)| is_wanted(name)).map(|(_, version)| version).collect();
+    if enabled.is_empty() {
         return Err(format!("{} is not spoken here: TLSv1.2 and TLSv1.3 are", names.join(", ")));
     }
-    Ok(versions)
+    Ok(enabled)
 }
 
 /// Checks a broker's certificate.
 #[derive(Debug)]
-struct ServerVerifier {
+struct BrokerCertVerifier {
     /// `None`: every certificate is trusted.
     chains: Option<Arc<WebPkiServerVerifier>>,
     /// The trusted certificates. A broker's own may be among them, as Java allows (`PKIXValidator`): it needs no authority.
@@ -174,14 +174,14 @@ struct ServerVerifier {
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerVerifier {
+impl BrokerCertVerifier {
     fn new(
         trusted: Option<Vec<CertificateDer<'static>>>,
         verification: CertVerification,
         provider: &Arc<CryptoProvider>,
-    ) -> Result<ServerVerifier, String> {
+    ) -> Result<BrokerCertVerifier, String> {
         let mut verifier =
-            ServerVerifier { chains: None, trusted: Vec::new(), verification, provider: Arc::clone(provider) };
+            BrokerCertVerifier { chains: None, trusted: Vec::new(), verification, provider: Arc::clone(provider) };
         if verification == CertVerification::Disabled {
             return Ok(verifier);
         }
@@ -213,7 +213,7 @@ pub fn system_roots() -> Result<Vec<CertificateDer<'static>>, String> {
     ))
 }
 
-impl ServerCertVerifier for ServerVerifier {
+impl ServerCertVerifier for BrokerCertVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -224,11 +224,11 @@ impl ServerCertVerifier for ServerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let Some(chains) = &self.chains else { return Ok(ServerCertVerified::assertion()) };
         let is_trusted_itself = self.trusted.iter().any(|trusted| trusted == end_entity);
-        let verdict = if let Some(certificate) = x509::version_1(end_entity) {
+        let verdict = if let Some(certificate) = x509::parse_v1(end_entity) {
             if is_trusted_itself {
                 x509::verify_validity(&certificate, now)?;
             } else {
-                x509::verify_version_1(&certificate, &self.trusted, now)?;
+                x509::verify_v1(&certificate, &self.trusted, now)?;
             }
             Err(CertificateError::NotValidForNameContext { expected: server_name.to_owned(), presented: Vec::new() }
                 .into())
@@ -242,7 +242,7 @@ impl ServerCertVerifier for ServerVerifier {
         let has_common_name = || {
             x509::parse(end_entity).is_some_and(|certificate| {
                 x509::common_name_matches(&certificate, server_name)
-                    && !x509::is_constrained(&certificate, intermediates, &self.trusted)
+                    && !x509::chain_has_name_constraints(&certificate, intermediates, &self.trusted)
             })
         };
         match verdict {
@@ -360,7 +360,7 @@ pub fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
         Error::InvalidCertificate(CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. }) => {
             "its certificate is not valid yet: one of the clocks may be wrong".to_owned()
         }
-        Error::InvalidCertificate(error) => return x509::unsupported(error),
+        Error::InvalidCertificate(error) => return x509::explain_unsupported(error),
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => "it requires a client certificate: ssl.keystore.location".to_owned(),
@@ -416,8 +416,8 @@ mod tests {
                 // The side that refuses the certificate closes the connection.
                 let _ = TlsAcceptor::from(Arc::new(config)).accept(stream).await;
             });
-            let tls = TlsClient::new(TlsOptions {
-                trusted: Some(vec![fixture(trusted, "pem")]),
+            let tls = TlsClientConfig::new(TlsOptions {
+                trusted_cas: Some(vec![fixture(trusted, "pem")]),
                 verification,
                 ..TlsOptions::default()
             })?;
@@ -504,7 +504,7 @@ mod tests {
             [("p521", "p521", "such as P-521 or DSA: use a key of RSA"), ("v1", "ca", "is not that of its certificate")]
         {
             let identity = Some(ClientIdentity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
-            let refused = TlsClient::new(TlsOptions {
+            let refused = TlsClientConfig::new(TlsOptions {
                 identity,
                 verification: CertVerification::Disabled,
                 ..TlsOptions::default()

@@ -8,7 +8,7 @@
 //! Not here: the content of a token, which the brokers check.
 
 use super::http;
-use super::token_output::{self, ParsedToken};
+use super::token_parser::{self, ParsedToken};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use kafkarium_client::secret::Secret;
@@ -51,14 +51,14 @@ impl fmt::Debug for TokenEndpoint {
 }
 
 /// The content of a token without a signature (KIP-255). Only brokers without an identity provider accept it.
-pub struct UnsecuredToken {
+pub struct UnsecuredJwt {
     /// Its claims, except the times.
     pub claims: Map<String, Value>,
     /// How long it is valid, in seconds.
     pub lifetime_s: u32,
 }
 
-impl UnsecuredToken {
+impl UnsecuredJwt {
     /// A JWT that is valid from now on.
     fn issue(&self) -> Secret {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -71,7 +71,7 @@ impl UnsecuredToken {
 }
 
 /// The source of tokens.
-pub enum TokenSource {
+pub enum OAuthTokenSource {
     /// A file that contains one.
     File(PathBuf),
     /// A command that prints one, run by a shell.
@@ -79,25 +79,25 @@ pub enum TokenSource {
     /// An endpoint that issues one.
     TokenEndpoint(Arc<TokenEndpoint>),
     /// This program writes one without a signature.
-    Unsecured(UnsecuredToken),
+    Unsecured(UnsecuredJwt),
 }
 
-impl fmt::Debug for TokenSource {
+impl fmt::Debug for OAuthTokenSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            TokenSource::File(path) => f.debug_tuple("File").field(path).finish(),
+            OAuthTokenSource::File(path) => f.debug_tuple("File").field(path).finish(),
             // One of its arguments may be a secret.
-            TokenSource::Command(_) => f.write_str("Command"),
-            TokenSource::TokenEndpoint(endpoint) => endpoint.fmt(f),
-            TokenSource::Unsecured(_) => f.write_str("Unsecured"),
+            OAuthTokenSource::Command(_) => f.write_str("Command"),
+            OAuthTokenSource::TokenEndpoint(endpoint) => endpoint.fmt(f),
+            OAuthTokenSource::Unsecured(_) => f.write_str("Unsecured"),
         }
     }
 }
 
 /// Fetches OAUTHBEARER tokens from a source, and caches each until shortly before it expires.
 #[derive(Debug)]
-pub struct TokenProvider {
-    source: TokenSource,
+pub struct OAuthTokenProvider {
+    source: OAuthTokenSource,
     /// The SASL extensions for brokers, by name.
     pub extensions: Vec<(String, String)>,
     /// Whether they are for Google's managed Kafka, and their account, if it is configured.
@@ -109,53 +109,53 @@ pub struct TokenProvider {
 #[derive(Debug, Clone)]
 struct CachedToken {
     text: Secret,
-    until: Instant,
+    refresh_at: Instant,
 }
 
-impl TokenProvider {
+impl OAuthTokenProvider {
     /// Tokens from this source. The first one is fetched later.
-    pub fn new(source: TokenSource, extensions: Vec<(String, String)>) -> TokenProvider {
-        TokenProvider { source, extensions, google: None, cached: Mutex::new(None) }
+    pub fn new(source: OAuthTokenSource, extensions: Vec<(String, String)>) -> OAuthTokenProvider {
+        OAuthTokenProvider { source, extensions, google: None, cached: Mutex::new(None) }
     }
 
     /// A valid token.
     ///
     /// # Errors
     /// Why there is none.
-    pub async fn current(&self) -> Result<Secret, String> {
+    pub async fn token(&self) -> Result<Secret, String> {
         let mut cached = self.cached.lock().await;
-        if let Some(token) = cached.as_ref().filter(|token| Instant::now() < token.until) {
+        if let Some(token) = cached.as_ref().filter(|token| Instant::now() < token.refresh_at) {
             return Ok(token.text.clone());
         }
         let output = match &self.source {
-            TokenSource::File(path) => {
+            OAuthTokenSource::File(path) => {
                 let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
                 // The program that renews the file knows when.
-                let token = token_output::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
+                let token = token_parser::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
                 return Ok(self.adapt_for_cluster(token)?.token);
             }
-            TokenSource::Unsecured(token) => return Ok(token.issue()),
-            TokenSource::Command(command) => run_token_command(command).await?,
-            TokenSource::TokenEndpoint(endpoint) => {
+            OAuthTokenSource::Unsecured(token) => return Ok(token.issue()),
+            OAuthTokenSource::Command(command) => run_token_command(command).await?,
+            OAuthTokenSource::TokenEndpoint(endpoint) => {
                 let endpoint = Arc::clone(endpoint);
                 let result = tokio::task::spawn_blocking(move || request_token(&endpoint)).await;
                 result.map_err(|_| "the token endpoint was not asked to the end".to_owned())??
             }
         };
-        let token = token_output::parse_token(&output).ok_or_else(|| match &self.source {
-            TokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
+        let token = token_parser::parse_token(&output).ok_or_else(|| match &self.source {
+            OAuthTokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
             _ => "the command for the token printed none".to_owned(),
         })?;
         let ParsedToken { token: text, lifetime, .. } = self.adapt_for_cluster(token)?;
-        let until = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
-        *cached = Some(CachedToken { text: text.clone(), until });
+        let refresh_at = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
+        *cached = Some(CachedToken { text: text.clone(), refresh_at });
         Ok(text)
     }
 
     /// A token in the form that the cluster accepts.
     fn adapt_for_cluster(&self, token: ParsedToken) -> Result<ParsedToken, String> {
         match &self.google {
-            Some(account) => token.for_google(account.as_deref()),
+            Some(account) => token.to_google_token(account.as_deref()),
             None => Ok(token),
         }
     }
@@ -181,7 +181,7 @@ async fn run_token_command(command: &str) -> Result<String, String> {
 
 /// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the rest as a form.
 fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
-    let agent = http::agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
+    let agent = http::build_agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
     let shown = |text: &str| if endpoint.is_url_encoded { form_encoded(text) } else { text.to_owned() };
     let account = [shown(&endpoint.client_id), shown(endpoint.client_secret.reveal())].join(":");
     let account = BASE64_STANDARD.encode(account);
@@ -226,25 +226,27 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_command_runs_once_while_its_token_is_good() {
+    async fn a_command_runs_once_while_its_token_is_valid() {
         let folder = tempfile::tempdir().expect("a folder");
         let runs = folder.path().join("runs");
         let command = format!("echo run >> {}; echo token", runs.display());
-        let tokens = TokenProvider::new(TokenSource::Command(command), Vec::new());
+        let tokens = OAuthTokenProvider::new(OAuthTokenSource::Command(command), Vec::new());
         for _ in 0..3 {
-            assert_eq!(tokens.current().await.expect("a token").reveal(), "token");
+            assert_eq!(tokens.token().await.expect("a token").reveal(), "token");
         }
         assert_eq!(std::fs::read_to_string(&runs).expect("it ran"), "run\n");
         tokens.invalidate().await;
-        tokens.current().await.expect("a token");
+        tokens.token().await.expect("a token");
         assert_eq!(std::fs::read_to_string(&runs).expect("it ran"), "run\nrun\n");
     }
 
     #[tokio::test]
     async fn what_a_command_prints_is_in_no_error() {
-        let tokens =
-            TokenProvider::new(TokenSource::Command("echo hunter2; echo hunter2 >&2; exit 3".to_owned()), Vec::new());
-        let error = tokens.current().await.expect_err("it failed");
+        let tokens = OAuthTokenProvider::new(
+            OAuthTokenSource::Command("echo hunter2; echo hunter2 >&2; exit 3".to_owned()),
+            Vec::new(),
+        );
+        let error = tokens.token().await.expect_err("it failed");
         assert!(error.contains("exit status: 3") && !error.contains("hunter2"), "{error}");
         assert!(!format!("{tokens:?}").contains("hunter2"), "{tokens:?}");
     }

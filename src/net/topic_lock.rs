@@ -4,48 +4,48 @@
 
 use crate::config::ConnectionConfig;
 use crate::tcp_transport::TcpTransport;
-use kafkarium_admin::groups::topic_lock::{GroupMembership, LockMember, LockStatus};
+use kafkarium_admin::groups::topic_lock::{LockGroupMember, MemberGeneration, TopicLockStatus};
 use kafkarium_client::metadata::TopicPartition;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How long attempts to get a claim are repeated.
+/// How long attempts to acquire a lock are repeated.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(45);
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
-/// The state shared by the claim and the thread that sends its heartbeats.
+/// The state that a lock shares with its heartbeat thread.
 #[derive(Debug)]
-struct LockState {
-    status: LockStatus,
-    /// The claim has to leave the group.
+struct TopicLockState {
+    status: TopicLockStatus,
+    /// The heartbeat thread has to leave the group.
     is_leaving: bool,
 }
 
 #[derive(Debug)]
-struct SharedLockState {
-    state: Mutex<LockState>,
+struct TopicLockShared {
+    state: Mutex<TopicLockState>,
     changed: Condvar,
 }
 
-impl SharedLockState {
-    fn state(&self) -> MutexGuard<'_, LockState> {
+impl TopicLockShared {
+    fn state(&self) -> MutexGuard<'_, TopicLockState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set_status(&self, status: LockStatus) {
+    fn set_status(&self, status: TopicLockStatus) {
         self.state().status = status;
         self.changed.notify_all();
     }
 
-    /// Waits; true if the claim has to leave the group.
+    /// Waits; true if the lock is being released.
     fn wait_for_release(&self, pause: Duration) -> bool {
         let waited = self.changed.wait_timeout_while(self.state(), pause, |state| !state.is_leaving);
         waited.unwrap_or_else(PoisonError::into_inner).0.is_leaving
     }
 }
 
-/// Why there is no claim.
+/// Why a lock could not be acquired.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TopicLockError {
     /// Another process works on them.
@@ -57,48 +57,48 @@ pub enum TopicLockError {
 /// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
 #[derive(Debug)]
 pub struct TopicLock {
-    shared: Arc<SharedLockState>,
+    shared: Arc<TopicLockShared>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl TopicLock {
-    /// Claims partitions with a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
+    /// Locks partitions through a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
     ///
     /// # Errors
     /// If other members have some of their topics, or the group cannot be joined.
     pub fn acquire(
-        access: ConnectionConfig,
+        config: ConnectionConfig,
         group: &str,
         partitions: &[TopicPartition],
     ) -> Result<TopicLock, TopicLockError> {
-        let state = LockState { status: LockStatus::Pending, is_leaving: false };
-        let shared = Arc::new(SharedLockState { state: Mutex::new(state), changed: Condvar::new() });
-        let member = LockMember::new(group, partitions);
-        let theirs = Arc::clone(&shared);
+        let state = TopicLockState { status: TopicLockStatus::Pending, is_leaving: false };
+        let shared = Arc::new(TopicLockShared { state: Mutex::new(state), changed: Condvar::new() });
+        let member = LockGroupMember::new(group, partitions);
+        let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
-        let thread = thread.spawn(move || hold_lock(member, &access, &theirs));
+        let thread = thread.spawn(move || hold_lock(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockError::Other(error.to_string()))?;
         let lock = TopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut LockState| state.status == LockStatus::Pending;
+        let is_open = |state: &mut TopicLockState| state.status == TopicLockStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {
-            LockStatus::Pending | LockStatus::Held(_) => Ok(lock),
-            LockStatus::HeldByOthers => Err(TopicLockError::HeldByOthers),
-            LockStatus::Ended(_, reason) => Err(TopicLockError::Other(reason)),
+            TopicLockStatus::Pending | TopicLockStatus::Held(_) => Ok(lock),
+            TopicLockStatus::HeldByOthers => Err(TopicLockError::HeldByOthers),
+            TopicLockStatus::Ended(_, reason) => Err(TopicLockError::Other(reason)),
         }
     }
 
     /// Whether it is held, as far as is known.
     pub fn is_held(&self) -> bool {
-        matches!(self.shared.state().status, LockStatus::Held(_))
+        matches!(self.shared.state().status, TopicLockStatus::Held(_))
     }
 
-    /// The identity for commits. After the end of the claim the coordinator refuses it.
-    pub fn membership(&self) -> GroupMembership {
+    /// The identity for commits. After the lock is lost, the coordinator refuses it.
+    pub fn membership(&self) -> MemberGeneration {
         match &self.shared.state().status {
-            LockStatus::Held(membership) | LockStatus::Ended(membership, _) => membership.clone(),
-            LockStatus::Pending | LockStatus::HeldByOthers => GroupMembership::default(),
+            TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
+            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberGeneration::default(),
         }
     }
 }
@@ -113,14 +113,14 @@ impl Drop for TopicLock {
 }
 
 /// Joins, and sends heartbeats until it has to leave or is removed.
-fn hold_lock(mut member: LockMember, access: &ConnectionConfig, shared: &SharedLockState) {
+fn hold_lock(mut member: LockGroupMember, access: &ConnectionConfig, shared: &TopicLockShared) {
     let began = Instant::now();
     loop {
         let mut transport = match TcpTransport::open(access.clone()) {
             Ok(transport) => transport,
-            Err(error) => return shared.set_status(LockStatus::Ended(member.membership, error.to_string())),
+            Err(error) => return shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string())),
         };
-        let on_held = |membership| shared.set_status(LockStatus::Held(membership));
+        let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
         match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause)) {
             Ok(end) => return shared.set_status(end),
             // A member with a claim keeps trying: the coordinator may have moved.
@@ -128,7 +128,7 @@ fn hold_lock(mut member: LockMember, access: &ConnectionConfig, shared: &SharedL
             Err(failure)
                 if (failure.is_retriable || failure.no_response.is_some()) && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
-                return shared.set_status(LockStatus::Ended(member.membership, failure.into_message(&transport)));
+                return shared.set_status(TopicLockStatus::Ended(member.membership, failure.into_message(&transport)));
             }
         }
         if shared.wait_for_release(RETRY_BACKOFF) {

@@ -22,7 +22,7 @@ pub fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
 }
 
 /// Parses a certificate if it is of version 1, which has no extensions.
-pub fn version_1(certificate: &[u8]) -> Option<X509Certificate<'_>> {
+pub fn parse_v1(certificate: &[u8]) -> Option<X509Certificate<'_>> {
     parse(certificate).filter(|parsed| parsed.version() == X509Version::V1 && parsed.extensions().is_empty())
 }
 
@@ -45,7 +45,7 @@ pub fn verify_validity(certificate: &X509Certificate<'_>, now: UnixTime) -> Resu
 ///
 /// # Errors
 /// As `rustls` reports them for version 3.
-pub fn verify_version_1(
+pub fn verify_v1(
     certificate: &X509Certificate<'_>,
     trusted: &[CertificateDer<'_>],
     now: UnixTime,
@@ -58,7 +58,7 @@ pub fn verify_version_1(
     }
     let issuers = trusted.iter().filter_map(|ca| parse(ca));
     let mut error = CertificateError::UnknownIssuer;
-    for ca in issuers.filter(|ca| ca.subject().as_raw() == certificate.issuer().as_raw() && may_sign(ca)) {
+    for ca in issuers.filter(|ca| ca.subject().as_raw() == certificate.issuer().as_raw() && is_unconstrained_ca(ca)) {
         error = match certificate.verify_signature(Some(ca.public_key())) {
             Ok(()) => return Ok(()),
             Err(X509Error::SignatureUnsupportedAlgorithm) => unsupported_algorithm(algorithm),
@@ -76,7 +76,7 @@ fn unsupported_algorithm(algorithm: &AlgorithmIdentifier<'_>) -> CertificateErro
 }
 
 /// Whether a trusted certificate is a CA for any name. A root of version 1 cannot state that it is one.
-fn may_sign(ca: &X509Certificate<'_>) -> bool {
+fn is_unconstrained_ca(ca: &X509Certificate<'_>) -> bool {
     let is_old_root = ca.version() == X509Version::V1 && ca.subject().as_raw() == ca.issuer().as_raw();
     let signs_certificates = ca.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()));
     (ca.is_ca() || is_old_root) && signs_certificates && !has_name_constraints(ca)
@@ -87,7 +87,7 @@ fn has_name_constraints(ca: &X509Certificate<'_>) -> bool {
 }
 
 /// Whether a CA of a chain may have name constraints. Nothing checks a common name against those.
-pub fn is_constrained(
+pub fn chain_has_name_constraints(
     certificate: &X509Certificate<'_>,
     intermediates: &[CertificateDer<'_>],
     trusted: &[CertificateDer<'_>],
@@ -129,7 +129,7 @@ pub fn verify_tls12_signature(
     signed: &DigitallySignedStruct,
     algorithms: &WebPkiSupportedAlgorithms,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let Some(parsed) = version_1(certificate) else {
+    let Some(parsed) = parse_v1(certificate) else {
         return crypto::verify_tls12_signature(message, certificate, signed, algorithms);
     };
     let (_, candidates) = (algorithms.mapping.iter().find(|(scheme, _)| *scheme == signed.scheme))
@@ -152,7 +152,7 @@ pub fn verify_tls13_signature(
     signed: &DigitallySignedStruct,
     algorithms: &WebPkiSupportedAlgorithms,
 ) -> Result<HandshakeSignatureValid, Error> {
-    match version_1(certificate) {
+    match parse_v1(certificate) {
         Some(parsed) => {
             crypto::verify_tls13_signature_with_raw_key(message, &parsed.public_key().raw.into(), signed, algorithms)
         }
@@ -161,7 +161,7 @@ pub fn verify_tls13_signature(
 }
 
 /// Why a peer's certificate is refused and what to do, if the cause is a limit of `rustls`.
-pub fn unsupported(error: &CertificateError) -> Option<String> {
+pub fn explain_unsupported(error: &CertificateError) -> Option<String> {
     match error {
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Some(format!(

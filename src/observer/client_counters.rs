@@ -9,7 +9,7 @@
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, ShareFetchResponse};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::RequestToken;
-use kafkarium_engine::telemetry::software_of;
+use kafkarium_engine::telemetry::client_software;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -29,7 +29,7 @@ const CLOSED_MAX: usize = 1_024;
 const IDLE_REPORT_MS: u64 = 15_000;
 
 /// The maximum size of a client's metrics in bytes: brokers refuse more.
-const PUSH_MAX: usize = 1024 * 1024;
+const METRICS_BYTES_MAX: usize = 1024 * 1024;
 
 /// Whether records go into a topic or come out of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub enum TrafficDirection {
 
 /// What a connection's client reports of itself. Unknown values are empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ClientIdentity {
+pub struct ConnectionIdentity {
     pub client_id: Arc<str>,
     /// The name and version of its software, from ApiVersions: `librdkafka 2.8.0`.
     pub software: Arc<str>,
@@ -63,20 +63,20 @@ pub struct TransferCounts {
     /// When the last of them passed, in the broker's time; `None`: there were none.
     pub at: Option<Instant>,
     /// The timestamp of the first record of the last transfer, in milliseconds since 1970 UTC.
-    pub stamped_ms: i64,
+    pub timestamp_ms: i64,
 }
 
 impl TransferCounts {
-    fn add(&mut self, records: i32, bytes: usize, at: Instant, stamped_ms: i64) {
+    fn add(&mut self, records: i32, bytes: usize, at: Instant, timestamp_ms: i64) {
         self.records += u64::try_from(records).unwrap_or(0);
         self.bytes += bytes as u64;
-        (self.at, self.stamped_ms) = (Some(at), stamped_ms);
+        (self.at, self.timestamp_ms) = (Some(at), timestamp_ms);
     }
 }
 
 /// The replica that a consumer reads a partition from, by the response of the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReadReplica {
+pub struct ReadReplicaChange {
     pub partition: PartitionId,
     /// The leader epoch of that response.
     pub leader_epoch: i32,
@@ -86,10 +86,10 @@ pub struct ReadReplica {
 
 /// The changes of a connection since the last report.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConnectionReport {
+pub struct ConnectionTrafficReport {
     pub connection: ConnectionId,
     /// The client at its other end.
-    pub identity: Arc<ClientIdentity>,
+    pub identity: Arc<ConnectionIdentity>,
     /// The records that passed since the last report, by topic.
     pub flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
     /// The longest time between a response with records and the next fetch, in milliseconds.
@@ -99,24 +99,24 @@ pub struct ConnectionReport {
     /// The metrics that the client has pushed.
     pub measured: Option<ClientMetrics>,
     /// Partitions that it now reads from another replica.
-    pub read_replicas: Vec<ReadReplica>,
+    pub read_replicas: Vec<ReadReplicaChange>,
 }
 
 /// A batch that was sent and has no response yet.
 #[derive(Debug, Clone)]
-struct PendingBatch {
+struct UnackedBatch {
     token: RequestToken,
     topic: TopicId,
     records: i32,
     bytes: usize,
-    stamped_ms: i64,
+    timestamp_ms: i64,
 }
 
 #[derive(Debug, Clone, Default)]
 struct ConnectionCounters {
-    identity: Arc<ClientIdentity>,
+    identity: Arc<ConnectionIdentity>,
     /// In the order of their requests, and within a request in the order of its partitions.
-    pending: VecDeque<PendingBatch>,
+    pending: VecDeque<UnackedBatch>,
     flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
     /// The topics that it fetches.
     reads: BTreeSet<TopicId>,
@@ -128,21 +128,21 @@ struct ConnectionCounters {
     /// The partitions that it reads from followers.
     followers: BTreeMap<PartitionId, BrokerId>,
     /// Changes of these that were not reported yet.
-    read_replicas: Vec<ReadReplica>,
+    read_replicas: Vec<ReadReplicaChange>,
     reported_at: Instant,
     is_changed: bool,
 }
 
 /// Counts the records that each connection of a broker writes and reads.
 #[derive(Debug, Clone, Default)]
-pub struct ClientCounters {
+pub struct ClientTrafficCounters {
     connections: BTreeMap<ConnectionId, ConnectionCounters>,
     /// The connections with something to report.
     changed: Vec<ConnectionId>,
-    closed: VecDeque<ConnectionReport>,
+    closed: VecDeque<ConnectionTrafficReport>,
 }
 
-impl ClientCounters {
+impl ClientTrafficCounters {
     /// Handles a request.
     pub fn on_request(
         &mut self,
@@ -202,8 +202,8 @@ impl ClientCounters {
     }
 
     /// The changes since the last call.
-    pub fn take_reports(&mut self, now: Instant) -> Vec<ConnectionReport> {
-        let mut report: Vec<ConnectionReport> = std::mem::take(&mut self.closed).into();
+    pub fn take_reports(&mut self, now: Instant) -> Vec<ConnectionTrafficReport> {
+        let mut report: Vec<ConnectionTrafficReport> = std::mem::take(&mut self.closed).into();
         for connection in std::mem::take(&mut self.changed) {
             if let Some(counters) = self.connections.get_mut(&connection) {
                 report.push(counters.take_report(connection, now));
@@ -223,16 +223,16 @@ impl ClientCounters {
 impl ConnectionCounters {
     fn new(header: &RequestHeader, now: Instant) -> ConnectionCounters {
         let client_id = Arc::from(header.client_id.as_deref().unwrap_or_default());
-        let identity = ClientIdentity { client_id, host: header.client_host, ..ClientIdentity::default() };
+        let identity = ConnectionIdentity { client_id, host: header.client_host, ..ConnectionIdentity::default() };
         ConnectionCounters { identity: Arc::new(identity), reported_at: now, ..ConnectionCounters::default() }
     }
 
-    fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionReport {
+    fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
         (self.is_changed, self.reported_at) = (false, now);
         let (flows, identity) = (std::mem::take(&mut self.flows), Arc::clone(&self.identity));
         let (pause_ms, throttle_ms) = (std::mem::take(&mut self.pause_ms), std::mem::take(&mut self.throttle_ms));
         let (measured, read_replicas) = (self.measured.take(), std::mem::take(&mut self.read_replicas));
-        ConnectionReport { connection, identity, flows, pause_ms, throttle_ms, measured, read_replicas }
+        ConnectionTrafficReport { connection, identity, flows, pause_ms, throttle_ms, measured, read_replicas }
     }
 
     /// Records that it fetches topics. Returns whether that is new, or was last reported long ago.
@@ -252,11 +252,11 @@ impl ConnectionCounters {
         is_new
     }
 
-    /// Updates the caller from a request. Returns whether there is something new to report.
+    /// Updates the identity from a request. Returns whether there is something new to report.
     fn update_identity(&mut self, request: &Request) -> bool {
         let (group, transactional_id) = match request {
             Request::ApiVersions(body) => {
-                let Some((name, version)) = software_of(body) else { return false };
+                let Some((name, version)) = client_software(body) else { return false };
                 let software = format!("{name} {version}");
                 if *self.identity.software != *software {
                     Arc::make_mut(&mut self.identity).software = Arc::from(software);
@@ -265,7 +265,7 @@ impl ConnectionCounters {
             }
             Request::PushTelemetry(push) => {
                 let codec = Compression::from_number(push.compression_type.into());
-                let is_readable = push.metrics.len() <= PUSH_MAX;
+                let is_readable = push.metrics.len() <= METRICS_BYTES_MAX;
                 let read =
                     codec.filter(|_| is_readable).and_then(|codec| ClientMetrics::decode(codec, &push.metrics).ok());
                 self.measured = read.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
@@ -304,12 +304,12 @@ impl ConnectionCounters {
             self.pending.extend(topic.partition_data.iter().map(|partition| {
                 let records = partition.records.as_ref();
                 let header = records.and_then(|records| records.first_chunk::<HEADER_SIZE>()).map(BatchHeader::parse);
-                PendingBatch {
+                UnackedBatch {
                     token,
                     topic: id,
                     records: header.map_or(0, |header| header.record_count),
                     bytes: records.map_or(0, |records| records.len()),
-                    stamped_ms: header.map_or(0, |header| header.base_timestamp),
+                    timestamp_ms: header.map_or(0, |header| header.base_timestamp),
                 }
             }));
         }
@@ -317,26 +317,26 @@ impl ConnectionCounters {
     }
 
     /// Counts the batches of a request that were written. Without a response all count.
-    fn on_produce_response(&mut self, token: RequestToken, report: Option<&ProduceResponse>, now: Instant) -> bool {
+    fn on_produce_response(&mut self, token: RequestToken, response: Option<&ProduceResponse>, now: Instant) -> bool {
         let from = self.pending.partition_point(|batch| batch.token < token);
         let to = self.pending.partition_point(|batch| batch.token <= token);
-        let report =
-            report.into_iter().flat_map(|report| &report.responses).flat_map(|topic| &topic.partition_responses);
-        let mut codes = report.map(|partition| partition.error_code);
+        let response =
+            response.into_iter().flat_map(|response| &response.responses).flat_map(|topic| &topic.partition_responses);
+        let mut codes = response.map(|partition| partition.error_code);
         let mut has_written = false;
         for batch in self.pending.drain(from..to) {
             if codes.next().is_none_or(|code| code == ErrorCode::None.code()) && !batch.topic.is_none() {
                 let flow = self.flows.entry((batch.topic, TrafficDirection::Writes)).or_default();
-                flow.add(batch.records, batch.bytes, now, batch.stamped_ms);
+                flow.add(batch.records, batch.bytes, now, batch.timestamp_ms);
                 has_written = true;
             }
         }
         has_written
     }
 
-    fn on_fetch_response(&mut self, report: &FetchReply, image: &MetadataImage, now: Instant) -> bool {
+    fn on_fetch_response(&mut self, response: &FetchReply, image: &MetadataImage, now: Instant) -> bool {
         let (mut has_read, mut is_sent) = (false, false);
-        for topic in &report.topics {
+        for topic in &response.topics {
             is_sent |= self.update_read_replicas(topic, image);
             let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
             let Some(first) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
@@ -355,17 +355,20 @@ impl ConnectionCounters {
     }
 
     /// Counts the records that a member of a share group has received.
-    fn on_share_fetch_response(&mut self, report: &ShareFetchResponse, now: Instant) -> bool {
+    fn on_share_fetch_response(&mut self, response: &ShareFetchResponse, now: Instant) -> bool {
         let mut has_read = false;
-        for topic in &report.responses {
+        for topic in &response.responses {
             for partition in &topic.partitions {
-                let acquired: i64 =
-                    partition.acquired_records.iter().map(|given| given.last_offset + 1 - given.first_offset).sum();
+                let acquired: i64 = partition
+                    .acquired_records
+                    .iter()
+                    .map(|delivered| delivered.last_offset + 1 - delivered.first_offset)
+                    .sum();
                 let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else { continue };
-                let stamped_ms =
+                let timestamp_ms =
                     records.first_chunk::<HEADER_SIZE>().map_or(0, |head| BatchHeader::parse(head).base_timestamp);
                 let flow = self.flows.entry((TopicId(topic.topic_id), TrafficDirection::Reads)).or_default();
-                flow.add(i32::try_from(acquired).unwrap_or(i32::MAX), records.len(), now, stamped_ms);
+                flow.add(i32::try_from(acquired).unwrap_or(i32::MAX), records.len(), now, timestamp_ms);
                 has_read = true;
             }
         }
@@ -390,7 +393,11 @@ impl ConnectionCounters {
                 None => self.followers.remove(&id),
             };
             if let Some(state) = image.partition(id).filter(|_| before != follower) {
-                self.read_replicas.push(ReadReplica { partition: id, leader_epoch: state.leader_epoch, follower });
+                self.read_replicas.push(ReadReplicaChange {
+                    partition: id,
+                    leader_epoch: state.leader_epoch,
+                    follower,
+                });
             }
         }
         self.read_replicas.len() > known
@@ -464,7 +471,7 @@ mod tests {
 
     #[test]
     fn acknowledged_records_count_in_any_order_of_responses() {
-        let (mut client_counters, image) = (ClientCounters::default(), image());
+        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
         for (token, records) in [(1, [10, 20]), (2, [3, 4])] {
             client_counters.on_request(
                 (CONNECTION, RequestToken(token)),
@@ -479,10 +486,10 @@ mod tests {
         client_counters.on_response((CONNECTION, RequestToken(1)), Some(&produced(&[0, 6])), &image, at(4));
         let report = client_counters.take_reports(at(5));
         let flow = report[0].flows[&(ORDERS, TrafficDirection::Writes)];
-        assert_eq!((report.len(), flow.records, flow.at, flow.stamped_ms), (1, 17, Some(at(4)), 5_000));
+        assert_eq!((report.len(), flow.records, flow.at, flow.timestamp_ms), (1, 17, Some(at(4)), 5_000));
         assert_eq!(flow.bytes, 3 * batch(1).size() as u64);
         assert_eq!(&*report[0].identity.client_id, "shop");
-        assert!(client_counters.take_reports(at(6)).is_empty(), "nothing is told twice");
+        assert!(client_counters.take_reports(at(6)).is_empty(), "nothing is reported twice");
         client_counters.on_request(
             (CONNECTION, RequestToken(3)),
             &header(ApiKey::Produce),
@@ -500,9 +507,9 @@ mod tests {
 
     #[test]
     fn readers_are_known_before_there_is_anything_to_read() {
-        let (mut client_counters, image) = (ClientCounters::default(), image());
+        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
         let fetch = Request::Fetch(FetchRequest::default().with_topics(vec![FetchTopic::default().with_topic(name())]));
-        let send_fetch = |client_counters: &mut ClientCounters, ms| {
+        let send_fetch = |client_counters: &mut ClientTrafficCounters, ms| {
             client_counters.on_request((CONNECTION, RequestToken(ms)), &header(ApiKey::Fetch), &fetch, &image, at(ms))
         };
         send_fetch(&mut client_counters, 1);
@@ -528,7 +535,7 @@ mod tests {
 
     #[test]
     fn a_change_of_the_read_replica_is_reported() {
-        let (mut client_counters, mut image) = (ClientCounters::default(), image());
+        let (mut client_counters, mut image) = (ClientTrafficCounters::default(), image());
         let state = PartitionState {
             replicas: vec![BrokerId(1), BrokerId(3)],
             isr: vec![BrokerId(1), BrokerId(3)],
@@ -556,7 +563,8 @@ mod tests {
             client_counters.on_response((CONNECTION, RequestToken(1)), Some(&Response::Fetch(reply)), &image, at(2));
             client_counters.take_reports(at(3)).into_iter().flat_map(|report| report.read_replicas).collect::<Vec<_>>()
         };
-        let read_replica = |follower| ReadReplica { partition: PartitionId::new(ORDERS, 0), leader_epoch: 4, follower };
+        let read_replica =
+            |follower| ReadReplicaChange { partition: PartitionId::new(ORDERS, 0), leader_epoch: 4, follower };
         assert_eq!(respond(None, vec![batch(1)]), [], "it reads from the leader, as all do");
         assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [read_replica(Some(BrokerId(3)))]);
         assert_eq!(respond(Some(BrokerId(3)), Vec::new()), [], "that is known");
@@ -565,7 +573,7 @@ mod tests {
 
     #[test]
     fn a_closed_connection_is_reported_once_more() {
-        let (mut client_counters, image) = (ClientCounters::default(), image());
+        let (mut client_counters, image) = (ClientTrafficCounters::default(), image());
         let beat = HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
         let beat = Request::Heartbeat(beat);
         client_counters.on_request((CONNECTION, RequestToken(1)), &header(ApiKey::Heartbeat), &beat, &image, at(1));

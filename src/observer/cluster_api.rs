@@ -180,13 +180,13 @@ pub struct BrokerCounters {
     /// Requests received, by the name of their API.
     pub requests: BTreeMap<&'static str, u64>,
     /// The latency of their responses, by the name of their API.
-    pub took: BTreeMap<&'static str, Latency>,
+    pub took: BTreeMap<&'static str, ResponseLatency>,
 }
 
 /// The latency of responses since the arrival of the request. For a Fetch it includes the wait for records.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
 #[schema(as = Took)]
-pub struct Latency {
+pub struct ResponseLatency {
     /// Responses since the broker's start.
     pub count: u64,
     /// Quantiles of the latency over the last five to ten minutes, in milliseconds, by name: `0.50`, `0.99` and so on.
@@ -262,17 +262,17 @@ pub struct GroupReport {
     /// Its coordinator, or the last one.
     pub coordinator: i32,
     /// Its members; `None` if they are not known.
-    pub members: Option<Vec<MemberReport>>,
+    pub members: Option<Vec<GroupMemberReport>>,
     /// The lag in records; `None` if no committed offset is known.
     pub lag: Option<u64>,
     /// Its committed offsets.
-    pub offsets: Vec<OffsetReport>,
+    pub offsets: Vec<CommittedOffsetReport>,
 }
 
 /// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = MemberCensus)]
-pub struct MemberReport {
+pub struct GroupMemberReport {
     pub id: Arc<str>,
     /// Its client id.
     pub client: Arc<str>,
@@ -285,7 +285,7 @@ pub struct MemberReport {
 /// A group's committed offset in a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = OffsetCensus)]
-pub struct OffsetReport {
+pub struct CommittedOffsetReport {
     pub topic: Arc<str>,
     pub partition: i32,
     /// The next offset to read.
@@ -307,13 +307,13 @@ pub struct TopicLedger {
     /// Of those, records that could not be checked: their partition has no leader, or there are too many.
     pub unchecked: u64,
     /// The ranges of the lost records, the first 100.
-    pub losses: Vec<LostRange>,
+    pub losses: Vec<LostOffsetRange>,
 }
 
 /// Lost records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 #[schema(as = LostStretch)]
-pub struct LostRange {
+pub struct LostOffsetRange {
     pub partition: i32,
     pub first_offset: i64,
     /// The offset of the last lost record, inclusive.

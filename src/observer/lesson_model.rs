@@ -6,8 +6,8 @@
 //! Not here: Markdown (`parse`).
 
 use crate::partition_name::PartitionName;
-use kafkarium_command::values::Setting;
-use kafkarium_command::{Command, Predicate};
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::{ClusterPredicate, Command};
 use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ pub struct Lesson {
     /// How many brokers its cluster has.
     pub brokers: u8,
     /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
-    pub settings: Vec<Setting>,
+    pub settings: Vec<KeyValueArg>,
     /// The seed of its simulation.
     pub seed: u64,
     /// Whether it also runs on a live cluster.
@@ -38,7 +38,7 @@ pub struct Lesson {
     /// commands change the cluster.
     pub plan: Option<Arc<str>>,
     /// Its scenes, one per heading. The text before the first heading has the lesson's title.
-    pub scenes: Vec<Scene>,
+    pub scenes: Vec<LessonScene>,
     /// The text of its file.
     pub source: String,
 }
@@ -79,16 +79,16 @@ impl FromStr for LessonLevel {
 
 /// The parts under one heading.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Scene {
+pub struct LessonScene {
     /// The heading.
     pub title: String,
     /// In order.
-    pub parts: Vec<ScenePart>,
+    pub parts: Vec<LessonPart>,
 }
 
 /// A piece of a scene.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ScenePart {
+pub enum LessonPart {
     Text(Paragraph),
     /// Commands on the cluster.
     Commands(CommandBlock),
@@ -125,7 +125,7 @@ pub enum TextSpan {
     /// A name, a setting, a command.
     Code(String),
     /// A statement about the cluster, which has to be true when it is shown.
-    Claim(Predicate, String),
+    Claim(ClusterPredicate, String),
 }
 
 impl TextSpan {
@@ -155,12 +155,12 @@ pub struct LessonLine {
     pub text: String,
     /// Whether the command has to fail (`! produce …`): its output is then the reason.
     pub must_fail: bool,
-    pub action: LineAction,
+    pub action: LessonLineAction,
 }
 
 /// What a line of a block does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LineAction {
+pub enum LessonLineAction {
     /// A command of the command language.
     Command(Box<Command>),
     /// `run 2s`: time passes.
@@ -215,15 +215,15 @@ impl FromStr for LessonFocus {
     }
 }
 
-/// A beat of a lesson as it was shown.
+/// A part of a lesson as it was shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ShownPart {
+pub enum ShownLessonPart {
     /// A scene begins: its title.
-    Scene(String),
+    LessonScene(String),
     Text(Paragraph),
     /// A command that was run.
     Command {
-        /// The line of the demo.
+        /// The line of the lesson.
         line: LessonLine,
         /// The output of the command; may be empty.
         output: String,
@@ -264,16 +264,16 @@ pub struct QuizChoice {
 }
 
 impl Lesson {
-    /// Every command that changes its cluster, in order, without those of asides.
-    pub fn lines(&self) -> impl Iterator<Item = &LessonLine> {
-        self.blocks().flat_map(|block| &block.lines)
+    /// Every command that changes its cluster, in order, without hidden commands.
+    pub fn command_lines(&self) -> impl Iterator<Item = &LessonLine> {
+        self.command_blocks().flat_map(|block| &block.lines)
     }
 
     /// Every block of such commands, in order.
-    pub fn blocks(&self) -> impl Iterator<Item = &CommandBlock> {
+    pub fn command_blocks(&self) -> impl Iterator<Item = &CommandBlock> {
         self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            ScenePart::Commands(block) => Some(block),
-            ScenePart::Text(_) | ScenePart::Question(_) | ScenePart::HiddenCommands(_) => None,
+            LessonPart::Commands(block) => Some(block),
+            LessonPart::Text(_) | LessonPart::Question(_) | LessonPart::HiddenCommands(_) => None,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! The observed state of a cluster and its history: views for the console, and the facts behind them, the same for every host.
+//! The observed state of a cluster and its history: views for the console, and the data behind them, the same for every host.
 //!
 //! Not here: drawing (`tui`), and the sources of the data (`cluster`).
 #![forbid(unsafe_code)]

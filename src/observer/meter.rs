@@ -56,7 +56,7 @@ impl RateMeter {
 /// Samples at even distances, the newest last.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "T: Deserialize<'de> + Send + Sync + 'static"))]
-pub(crate) struct SampleRing<T> {
+pub(crate) struct TimeSeriesRing<T> {
     every_ms: u64,
     length: usize,
     /// The slot of the last sample: its time divided by `every_ms`.
@@ -67,10 +67,10 @@ pub(crate) struct SampleRing<T> {
     newest: Option<T>,
 }
 
-impl<T: Copy + Default> SampleRing<T> {
+impl<T: Copy + Default> TimeSeriesRing<T> {
     /// A ring of `length` samples, one each `every_ms`.
-    pub(crate) fn new(every_ms: u64, length: usize) -> SampleRing<T> {
-        SampleRing { every_ms, length, last: None, ring: Arc::default(), newest: None }
+    pub(crate) fn new(every_ms: u64, length: usize) -> TimeSeriesRing<T> {
+        TimeSeriesRing { every_ms, length, last: None, ring: Arc::default(), newest: None }
     }
 
     /// Takes a sample. Within one slot the last one counts; slots that were missed repeat it.
@@ -111,12 +111,12 @@ impl<T: Copy + Default> SampleRing<T> {
     }
 
     /// The same, or 0 if it is shared with another.
-    pub(crate) fn unshared_bytes(&self, other: &SampleRing<T>) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &TimeSeriesRing<T>) -> usize {
         if Arc::ptr_eq(&self.ring, &other.ring) { 0 } else { self.memory_bytes() }
     }
 
     /// Whether every sample has this value.
-    pub(crate) fn is_all(&self, sample: T) -> bool
+    pub(crate) fn all_equal(&self, sample: T) -> bool
     where
         T: PartialEq,
     {
@@ -133,7 +133,13 @@ impl<T: Copy + Default> SampleRing<T> {
 
     /// The `window_ms` before a time as `columns` values, oldest first, each folded from its samples. Columns before the first sample have
     /// the default value.
-    pub(crate) fn columns_until(&self, at_ms: u64, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+    pub(crate) fn downsample_until(
+        &self,
+        at_ms: u64,
+        window_ms: u64,
+        columns: usize,
+        fold: impl Fn(&[T]) -> T,
+    ) -> Vec<T> {
         let slots = window_ms.div_ceil(self.every_ms).max(1);
         let later = self.last.map_or(0, |last| last.saturating_sub(at_ms / self.every_ms));
         let have = (self.len() as u64).saturating_sub(later);
@@ -149,8 +155,8 @@ impl<T: Copy + Default> SampleRing<T> {
     }
 
     /// The same up to the newest sample.
-    pub(crate) fn columns(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
-        self.columns_until(u64::MAX, window_ms, columns, fold)
+    pub(crate) fn downsample(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+        self.downsample_until(u64::MAX, window_ms, columns, fold)
     }
 }
 
@@ -185,7 +191,7 @@ mod tests {
 
     #[test]
     fn the_newest_samples_come_last_and_missed_slots_repeat() {
-        let mut samples = SampleRing::new(100, 5);
+        let mut samples = TimeSeriesRing::new(100, 5);
         samples.push(0, 1_u32);
         samples.push(50, 2);
         samples.push(300, 3);
@@ -197,13 +203,13 @@ mod tests {
 
     #[test]
     fn columns_end_now_whether_they_are_wider_or_narrower_than_a_sample() {
-        let mut samples = SampleRing::new(250, 100);
+        let mut samples = TimeSeriesRing::new(250, 100);
         (0..40_u32).for_each(|slot| samples.push(u64::from(slot) * 250, slot));
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
-        assert_eq!(samples.columns(2_000, 4, most), [33, 35, 37, 39]);
-        assert_eq!(samples.columns(1_000, 8, most), [36, 36, 37, 37, 38, 38, 39, 39]);
-        let long = samples.columns(20_000, 8, most);
+        assert_eq!(samples.downsample(2_000, 4, most), [33, 35, 37, 39]);
+        assert_eq!(samples.downsample(1_000, 8, most), [36, 36, 37, 37, 38, 38, 39, 39]);
+        let long = samples.downsample(20_000, 8, most);
         assert_eq!(long, [0, 0, 0, 0, 9, 19, 29, 39]);
-        assert_eq!(samples.columns_until(7_400, 2_000, 4, most), [23, 25, 27, 29], "as it was then");
+        assert_eq!(samples.downsample_until(7_400, 2_000, 4, most), [23, 25, 27, 29], "as it was then");
     }
 }

@@ -330,7 +330,7 @@ impl Batch {
     }
 
     /// As [`crc_is_valid`](Batch::crc_is_valid), but later clones need no computation.
-    pub fn check_crc(&mut self) -> bool {
+    pub fn check_and_cache_crc(&mut self) -> bool {
         self.crc.0.get_or_insert_with(|| batch_crc(&self.header_bytes, &self.body));
         self.crc_is_valid()
     }
@@ -536,11 +536,7 @@ mod tests {
     fn the_max_timestamp_is_corrected_and_the_crc_recomputed() {
         let batch = Batch::from_parts(header(), Bytes::from_static(b"records"));
         let same = batch.clone().with_create_time(batch.header.max_timestamp);
-        assert_eq!(
-            (same.header_bytes().as_ptr(), &same),
-            (batch.header_bytes().as_ptr(), &batch),
-            "nothing is made anew"
-        );
+        assert_eq!((same.header_bytes().as_ptr(), &same), (batch.header_bytes().as_ptr(), &batch), "nothing is copied");
         for changed in [batch.clone().with_create_time(-1), batch.clone().with_log_append_time(9).with_create_time(-1)]
         {
             assert!(changed.crc_is_valid() && !changed.header.is_log_append_time());

@@ -139,15 +139,15 @@ impl Compression {
 
     /// Decompresses into an empty vector. After an error its content is undefined.
     fn decompress_into(self, compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
-        let bad = |error: std::io::Error| RecordError::Compression(error.to_string());
+        let corrupt_error = |error: std::io::Error| RecordError::Compression(error.to_string());
         match self {
             Compression::None => plain.extend_from_slice(compressed),
             Compression::Gzip => read_up_to(flate2::read::MultiGzDecoder::new(compressed), plain, limit)?,
             Compression::Snappy => decompress_snappy(compressed, plain, limit)?,
             Compression::Lz4 => read_up_to(FrameDecoder::new(StrictEofReader(compressed)), plain, limit)?,
             Compression::Zstd => {
-                let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed).map_err(bad)?;
-                decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(bad)?;
+                let mut decoder = zstd::stream::read::Decoder::with_buffer(compressed).map_err(corrupt_error)?;
+                decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
                 read_up_to(decoder, plain, limit)?;
             }
         }
@@ -195,8 +195,8 @@ fn decompress_snappy(compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Re
 }
 
 fn decompress_snappy_block(block: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
-    let bad = |error: snap::Error| RecordError::Compression(error.to_string());
-    let claimed = snap::raw::decompress_len(block).map_err(bad)?;
+    let corrupt_error = |error: snap::Error| RecordError::Compression(error.to_string());
+    let claimed = snap::raw::decompress_len(block).map_err(corrupt_error)?;
     if claimed > limit - plain.len() {
         return Err(RecordError::TooLarge(limit));
     }
@@ -206,7 +206,7 @@ fn decompress_snappy_block(block: &[u8], plain: &mut Vec<u8>, limit: usize) -> R
     }
     let start = plain.len();
     plain.resize(start + claimed, 0);
-    snap::raw::Decoder::new().decompress(block, &mut plain[start..]).map_err(bad)?;
+    snap::raw::Decoder::new().decompress(block, &mut plain[start..]).map_err(corrupt_error)?;
     Ok(())
 }
 

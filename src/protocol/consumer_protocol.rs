@@ -18,7 +18,7 @@ pub type TopicPartitionList = Vec<(String, i32)>;
 
 /// The metadata of a member in its JoinGroup.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Subscription {
+pub struct ConsumerSubscription {
     /// The subscribed topics.
     pub topics: Vec<String>,
     /// The partitions that it owns (from version 1 on, KIP-429).
@@ -27,7 +27,7 @@ pub struct Subscription {
     pub generation: i32,
 }
 
-pub fn encode_subscription(subscription: &Subscription) -> Bytes {
+pub fn encode_subscription(subscription: &ConsumerSubscription) -> Bytes {
     let mut to = BytesMut::new();
     to.put_i16(VERSION);
     put_length(&mut to, subscription.topics.len());
@@ -42,7 +42,7 @@ pub fn encode_subscription(subscription: &Subscription) -> Bytes {
 }
 
 /// Reads a subscription; `None` if the bytes are invalid.
-pub fn decode_subscription(mut from: Bytes) -> Option<Subscription> {
+pub fn decode_subscription(mut from: Bytes) -> Option<ConsumerSubscription> {
     let version = from.try_get_i16().ok()?;
     let mut topics = Vec::new();
     for _ in 0..from.try_get_i32().ok()? {
@@ -51,7 +51,7 @@ pub fn decode_subscription(mut from: Bytes) -> Option<Subscription> {
     skip_user_data(&mut from)?;
     let owned = if version >= 1 { take_partitions(&mut from)? } else { Vec::new() };
     let generation = if version >= 2 { from.try_get_i32().ok()? } else { -1 };
-    Some(Subscription { topics, owned, generation })
+    Some(ConsumerSubscription { topics, owned, generation })
 }
 
 pub fn encode_assignment(assigned: &TopicPartitionList) -> Bytes {
@@ -136,8 +136,8 @@ mod tests {
         vec![("clicks".to_owned(), 4), ("orders".to_owned(), 0), ("orders".to_owned(), 2)]
     }
 
-    fn subscription() -> Subscription {
-        Subscription { topics: vec!["clicks".to_owned(), "orders".to_owned()], owned: owned(), generation: 7 }
+    fn subscription() -> ConsumerSubscription {
+        ConsumerSubscription { topics: vec!["clicks".to_owned(), "orders".to_owned()], owned: owned(), generation: 7 }
     }
 
     #[test]

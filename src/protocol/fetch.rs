@@ -6,7 +6,7 @@
 
 use crate::batch::{Batch, BatchError, HEADER_SIZE};
 use crate::error::ErrorCode;
-use crate::ids::{BrokerId, EpochEnd, LeaderHint, TopicId};
+use crate::ids::{BrokerId, CurrentLeaderHint, EpochEnd, TopicId};
 use crate::varint;
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -58,7 +58,7 @@ pub struct FetchReplyPartition {
     pub preferred_read_replica: Option<BrokerId>,
     pub records: Vec<Batch>,
     /// With an error: the current leader (KIP-951).
-    pub current_leader: Option<LeaderHint>,
+    pub current_leader: Option<CurrentLeaderHint>,
     /// Where the logs diverge (KIP-595).
     pub diverging_epoch: Option<EpochEnd>,
 }
@@ -66,7 +66,7 @@ pub struct FetchReplyPartition {
 impl FetchReplyPartition {
     /// An error without records.
     pub fn from_error(partition: i32, error: ErrorCode) -> FetchReplyPartition {
-        let is_refused = matches!(
+        let is_error = matches!(
             error,
             ErrorCode::UnknownTopicOrPartition
                 | ErrorCode::UnknownTopicId
@@ -80,7 +80,7 @@ impl FetchReplyPartition {
             last_stable_offset: -1,
             log_start_offset: -1,
             // Kafka has an empty list for errors before it accesses a replica (`FetchResponse.partitionResponse`).
-            aborted: is_refused.then(Vec::new),
+            aborted: is_error.then(Vec::new),
             preferred_read_replica: None,
             records: Vec::new(),
             current_leader: None,
@@ -327,7 +327,7 @@ fn partition_from_wire(
         preferred_read_replica: broker(data.preferred_read_replica.0),
         records: complete_batches(&data.records.unwrap_or_default())?,
         current_leader: (leader.leader_epoch >= 0)
-            .then(|| LeaderHint { broker: broker(leader.leader_id.0), epoch: leader.leader_epoch }),
+            .then(|| CurrentLeaderHint { broker: broker(leader.leader_id.0), epoch: leader.leader_epoch }),
         diverging_epoch: (diverging.end_offset >= 0)
             .then_some(EpochEnd { epoch: diverging.epoch, end_offset: diverging.end_offset }),
     })
@@ -389,7 +389,7 @@ mod tests {
             ..FetchReplyPartition::from_error(0, ErrorCode::None)
         };
         let moved = FetchReplyPartition {
-            current_leader: (version >= 12).then_some(LeaderHint { broker: Some(BrokerId(3)), epoch: 7 }),
+            current_leader: (version >= 12).then_some(CurrentLeaderHint { broker: Some(BrokerId(3)), epoch: 7 }),
             diverging_epoch: (version >= 12).then_some(EpochEnd { epoch: 1, end_offset: 4 }),
             ..FetchReplyPartition::from_error(1, ErrorCode::NotLeaderOrFollower)
         };

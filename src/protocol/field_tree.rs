@@ -6,22 +6,22 @@
 use crate::api::ApiKey;
 use crate::codec::{self, DecodeError};
 use crate::schema::{self, FieldType, Schema};
-use crate::walk::{self, FieldVisitor, WalkError};
+use crate::walk::{self, WireFieldVisitor, WireFormatError};
 use std::ops::Range;
 
 /// The fields of one frame, in their order.
 #[derive(Debug, Clone, PartialEq)]
-pub struct FieldTree {
+pub struct FrameFieldTree {
     /// Each field, parents before their children.
-    pub nodes: Vec<FieldNode>,
+    pub nodes: Vec<FrameField>,
     /// How many fields were omitted because of the limit.
     pub omitted: usize,
     /// Why the walk ended before the frame's end.
-    pub error: Option<WalkError>,
+    pub error: Option<WireFormatError>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct FieldNode {
+pub struct FrameField {
     /// Kafka's name.
     pub name: &'static str,
     /// Its index in an array.
@@ -36,7 +36,7 @@ pub struct FieldNode {
     pub content: Option<Range<usize>>,
 }
 
-impl FieldNode {
+impl FrameField {
     /// The value as text: a number, a string, `null`, or a size for bytes and records; empty for fields with children.
     pub fn format_value(&self, frame: &[u8]) -> String {
         let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else { return "null".to_owned() };
@@ -64,7 +64,7 @@ fn format_number(bytes: &[u8], is_signed: bool) -> String {
 ///
 /// # Errors
 /// If the header cannot be read, or the API or version is not supported.
-pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FieldTree, DecodeError> {
+pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, DecodeError> {
     let (header, body_at) = codec::read_request_header(frame)?;
     let mut builder = FieldTreeBuilder::new(max_nodes);
     for (name, kind, range) in [
@@ -84,7 +84,7 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FieldTree, DecodeE
 ///
 /// # Errors
 /// If the header cannot be read.
-pub fn from_response(api: ApiKey, version: i16, frame: &[u8], max_nodes: usize) -> Result<FieldTree, DecodeError> {
+pub fn from_response(api: ApiKey, version: i16, frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, DecodeError> {
     let (_, body_at) = codec::read_response_header(api, version, frame)?;
     let mut builder = FieldTreeBuilder::new(max_nodes);
     builder.value("CorrelationId", None, FieldType::Int32, 0..4, Some(0..4));
@@ -92,7 +92,7 @@ pub fn from_response(api: ApiKey, version: i16, frame: &[u8], max_nodes: usize) 
 }
 
 struct FieldTreeBuilder {
-    nodes: Vec<FieldNode>,
+    nodes: Vec<FrameField>,
     max_nodes: usize,
     omitted: usize,
     /// The indexes of the open fields, unless they were omitted.
@@ -104,16 +104,16 @@ impl FieldTreeBuilder {
         FieldTreeBuilder { nodes: Vec::new(), max_nodes, omitted: 0, open: Vec::new() }
     }
 
-    fn build(mut self, frame: &[u8], at: usize, schema: &Schema, version: i16, elements: usize) -> FieldTree {
+    fn build(mut self, frame: &[u8], at: usize, schema: &Schema, version: i16, elements: usize) -> FrameFieldTree {
         let error = walk::walk(frame, at, schema, version, elements, &mut self).err();
         // After an error, open fields extend to the frame's end.
         while !self.open.is_empty() {
             self.close(frame.len());
         }
-        FieldTree { nodes: self.nodes, omitted: self.omitted, error }
+        FrameFieldTree { nodes: self.nodes, omitted: self.omitted, error }
     }
 
-    fn add(
+    fn add_node(
         &mut self,
         name: &'static str,
         index: Option<usize>,
@@ -125,14 +125,14 @@ impl FieldTreeBuilder {
             self.omitted += 1;
             return None;
         }
-        self.nodes.push(FieldNode { name, index, depth: self.open.len(), kind, range, content });
+        self.nodes.push(FrameField { name, index, depth: self.open.len(), kind, range, content });
         Some(self.nodes.len() - 1)
     }
 }
 
-impl FieldVisitor for FieldTreeBuilder {
+impl WireFieldVisitor for FieldTreeBuilder {
     fn open(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize) {
-        let node_index = self.add(field, index, kind, at..at, Some(at..at));
+        let node_index = self.add_node(field, index, kind, at..at, Some(at..at));
         self.open.push(node_index);
     }
 
@@ -152,7 +152,7 @@ impl FieldVisitor for FieldTreeBuilder {
         all: Range<usize>,
         content: Option<Range<usize>>,
     ) {
-        self.add(field, index, kind, all, content);
+        self.add_node(field, index, kind, all, content);
     }
 }
 

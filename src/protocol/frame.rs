@@ -11,7 +11,7 @@ use bytes::{Buf, Bytes, BytesMut};
 /// The size of a frame's length.
 pub const LENGTH_SIZE: usize = 4;
 /// `socket.request.max.bytes`: Kafka's default for the longest frame, in bytes.
-pub const DEFAULT_LIMIT_BYTES: usize = 100 * 1024 * 1024;
+pub const MAX_FRAME_BYTES: usize = 100 * 1024 * 1024;
 /// The maximum that is allocated for a claimed length alone, in bytes. Most frames fit and are read without a copy.
 pub const READ_AHEAD_BYTES: usize = 1024 * 1024;
 /// The same for a frame that the caller has a budget for: a produce request has up to 1 MB for each partition.
@@ -43,7 +43,7 @@ pub struct FrameSplitter {
 
 impl Default for FrameSplitter {
     fn default() -> FrameSplitter {
-        FrameSplitter::new(DEFAULT_LIMIT_BYTES)
+        FrameSplitter::new(MAX_FRAME_BYTES)
     }
 }
 
@@ -83,12 +83,12 @@ impl FrameSplitter {
     ///
     /// # Errors
     /// As [`FrameSplitter::next_frame`].
-    pub fn read_capacity(&self, buffer: &[u8], is_budgeted: bool) -> Result<usize, FrameError> {
+    pub fn next_read_size(&self, buffer: &[u8], is_budgeted: bool) -> Result<usize, FrameError> {
         let Some(length) = self.frame_length(buffer)? else { return Ok(IDLE_READ_BYTES) };
         let rest = (length + LENGTH_SIZE).saturating_sub(buffer.len());
         let ahead = if is_budgeted { BUDGETED_AHEAD_BYTES } else { READ_AHEAD_BYTES };
-        let least = if length < IDLE_READ_BYTES { IDLE_READ_BYTES } else { 1 };
-        Ok(rest.min(buffer.len().max(ahead)).max(least))
+        let min_size = if length < IDLE_READ_BYTES { IDLE_READ_BYTES } else { 1 };
+        Ok(rest.min(buffer.len().max(ahead)).max(min_size))
     }
 }
 
@@ -132,7 +132,7 @@ mod tests {
         let splitter = FrameSplitter::new(1000);
         let mut negative = BytesMut::from(&[0xFF; 4][..]);
         assert_eq!(splitter.next_frame(&mut negative), Err(FrameError::Negative(-1)));
-        assert_eq!(splitter.read_capacity(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
+        assert_eq!(splitter.next_read_size(&[0xFF; 4], false), Err(FrameError::Negative(-1)));
         let mut long = BytesMut::from(&[0, 0, 3, 0xE9][..]);
         assert_eq!(splitter.next_frame(&mut long), Err(FrameError::TooLong { length: 1001, limit: 1000 }));
         assert_eq!(splitter.next_frame(&mut BytesMut::from(&[0, 0, 3][..])), Ok(None));
@@ -141,13 +141,13 @@ mod tests {
     #[test]
     fn capacity_follows_the_received_bytes_and_not_the_claimed_length() {
         let splitter = FrameSplitter::default();
-        let claim = i32::try_from(DEFAULT_LIMIT_BYTES).expect("fits").to_be_bytes();
-        assert_eq!(splitter.read_capacity(&claim, false), Ok(READ_AHEAD_BYTES));
-        let mut buffer = claim.to_vec();
+        let claimed = i32::try_from(MAX_FRAME_BYTES).expect("fits").to_be_bytes();
+        assert_eq!(splitter.next_read_size(&claimed, false), Ok(READ_AHEAD_BYTES));
+        let mut buffer = claimed.to_vec();
         buffer.resize(3 * READ_AHEAD_BYTES, 0);
-        assert_eq!(splitter.read_capacity(&buffer, false), Ok(3 * READ_AHEAD_BYTES));
-        assert_eq!(splitter.read_capacity(&[], false), Ok(IDLE_READ_BYTES));
-        assert_eq!(splitter.read_capacity(&claim, true), Ok(BUDGETED_AHEAD_BYTES));
+        assert_eq!(splitter.next_read_size(&buffer, false), Ok(3 * READ_AHEAD_BYTES));
+        assert_eq!(splitter.next_read_size(&[], false), Ok(IDLE_READ_BYTES));
+        assert_eq!(splitter.next_read_size(&claimed, true), Ok(BUDGETED_AHEAD_BYTES));
     }
 
     #[test]
@@ -156,7 +156,7 @@ mod tests {
         let mut buffer = i32::try_from(length).expect("fits").to_be_bytes().to_vec();
         for received in [0, 8_000, READ_AHEAD_BYTES, length - 10] {
             buffer.resize(LENGTH_SIZE + received, 0);
-            assert_eq!(FrameSplitter::default().read_capacity(&buffer, true), Ok(length - received));
+            assert_eq!(FrameSplitter::default().next_read_size(&buffer, true), Ok(length - received));
         }
     }
 }

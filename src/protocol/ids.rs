@@ -96,16 +96,16 @@ pub struct ConnectionId(pub u64);
 
 /// The number of one of a broker's log directories (`log.dirs`), from 1. The first one also has the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LogDir(pub u8);
+pub struct LogDirNumber(pub u8);
 
-impl LogDir {
-    pub const FIRST: LogDir = LogDir(1);
+impl LogDirNumber {
+    pub const FIRST: LogDirNumber = LogDirNumber(1);
     /// The most that a broker can have.
     pub const MAX: u8 = 8;
 
     /// The first directories, in order.
-    pub fn all(count: u8) -> impl Iterator<Item = LogDir> {
-        (1..=count).map(LogDir)
+    pub fn all(count: u8) -> impl Iterator<Item = LogDirNumber> {
+        (1..=count).map(LogDirNumber)
     }
 
     /// Its index among a broker's log directories, from 0.
@@ -126,14 +126,14 @@ impl LogId {
     const DIR_SHIFT: u32 = 48;
 
     /// The id of a log with a number in a directory.
-    pub fn new(dir: LogDir, number: u64) -> LogId {
+    pub fn new(dir: LogDirNumber, number: u64) -> LogId {
         LogId(u64::from(dir.0 - 1) << LogId::DIR_SHIFT | number)
     }
 
     /// The directory of the log. Ids that no broker assigns count as ids in the last one.
-    pub fn dir(self) -> LogDir {
+    pub fn dir(self) -> LogDirNumber {
         let index = u8::try_from(self.0 >> LogId::DIR_SHIFT).unwrap_or(u8::MAX);
-        LogDir(index.min(LogDir::MAX - 1) + 1)
+        LogDirNumber(index.min(LogDirNumber::MAX - 1) + 1)
     }
 
     /// Its number: of two logs, the later one has the higher.
@@ -154,7 +154,7 @@ pub struct EpochEnd {
 
 /// The leader of a partition and its epoch. Errors contain it, so that a client need not request metadata (KIP-951).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LeaderHint {
+pub struct CurrentLeaderHint {
     /// The leader; `None` if there is none.
     pub broker: Option<BrokerId>,
     /// Its leader epoch.

@@ -1,6 +1,6 @@
 //! The Kafka wire protocol: API table, frames, codec, record batches, error codes, ids. No I/O.
 //!
-//! A request takes this path: [`frame`] splits the stream, [`codec`] reads the header and asks [`api`] whether key and version are supported,
+//! A request takes this path: [`frame`] splits the stream, [`codec`] reads the header and checks in [`api`] whether key and version are supported,
 //! [`walk`] checks the body against its [`schema`], and only then does `kafka-protocol` decode it. Responses go through [`codec`]; [`fetch`] writes
 //! the one response that contains records by reference. [`batch`] reads and changes batch headers; [`records`] and [`compression`] read the records,
 //! off the hot path. [`peer`] has the messages between brokers of one process, which are never encoded. [`field_tree`] formats a frame for people.

@@ -10,7 +10,7 @@
 use crate::api::ApiKey;
 use crate::schema::{FieldType, Schema};
 use crate::varint::{put_varint, take_u32};
-use crate::walk::{self, FieldVisitor};
+use crate::walk::{self, WireFieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
 
@@ -19,7 +19,7 @@ pub type TaggedFields = std::collections::BTreeMap<i32, Bytes>;
 
 /// A field that a later version adds.
 #[derive(Debug, PartialEq)]
-pub struct AddedField {
+pub struct NewVersionField {
     /// Kafka's name of the message.
     message: &'static str,
     /// Kafka's name of the field.
@@ -35,7 +35,7 @@ pub struct AddedField {
 }
 
 /// How many records ShareFetch may acquire: 0 in whole batches, 1 to the last one (KIP-1206).
-pub static ACQUIRE_MODE: AddedField = AddedField {
+pub static ACQUIRE_MODE: NewVersionField = NewVersionField {
     message: "ShareFetchRequest",
     name: "ShareAcquireMode",
     after: "BatchSize",
@@ -45,7 +45,7 @@ pub static ACQUIRE_MODE: AddedField = AddedField {
 };
 
 /// Whether ShareFetch only renews locks (KIP-1222).
-pub static FETCH_IS_RENEW_ACK: AddedField = AddedField {
+pub static FETCH_IS_RENEW_ACK: NewVersionField = NewVersionField {
     message: "ShareFetchRequest",
     name: "IsRenewAck",
     after: "BatchSize",
@@ -55,7 +55,7 @@ pub static FETCH_IS_RENEW_ACK: AddedField = AddedField {
 };
 
 /// Whether ShareAcknowledge has renewals of locks (KIP-1222).
-pub static ACKNOWLEDGE_IS_RENEW_ACK: AddedField = AddedField {
+pub static ACKNOWLEDGE_IS_RENEW_ACK: NewVersionField = NewVersionField {
     message: "ShareAcknowledgeRequest",
     name: "IsRenewAck",
     after: "ShareSessionEpoch",
@@ -65,7 +65,7 @@ pub static ACKNOWLEDGE_IS_RENEW_ACK: AddedField = AddedField {
 };
 
 /// How long records are locked, in milliseconds.
-pub static LOCK_TIMEOUT: AddedField = AddedField {
+pub static LOCK_TIMEOUT: NewVersionField = NewVersionField {
     message: "ShareAcknowledgeResponse",
     name: "AcquisitionLockTimeoutMs",
     after: "ErrorMessage",
@@ -75,7 +75,7 @@ pub static LOCK_TIMEOUT: AddedField = AddedField {
 };
 
 /// The number of finished offsets from the start offset on (KIP-1226).
-pub static WRITE_COMPLETE_COUNT: AddedField = AddedField {
+pub static WRITE_COMPLETE_COUNT: NewVersionField = NewVersionField {
     message: "WriteShareGroupStateRequest",
     name: "DeliveryCompleteCount",
     after: "StartOffset",
@@ -85,7 +85,7 @@ pub static WRITE_COMPLETE_COUNT: AddedField = AddedField {
 };
 
 /// The number of finished offsets, in the response to reads.
-pub static READ_COMPLETE_COUNT: AddedField = AddedField {
+pub static READ_COMPLETE_COUNT: NewVersionField = NewVersionField {
     message: "ReadShareGroupStateSummaryResponse",
     name: "DeliveryCompleteCount",
     after: "StartOffset",
@@ -95,7 +95,7 @@ pub static READ_COMPLETE_COUNT: AddedField = AddedField {
 };
 
 /// The group's lag, in records (KIP-1226).
-pub static LAG: AddedField = AddedField {
+pub static LAG: NewVersionField = NewVersionField {
     message: "DescribeShareGroupOffsetsResponse",
     name: "Lag",
     after: "LeaderEpoch",
@@ -105,7 +105,7 @@ pub static LAG: AddedField = AddedField {
 };
 
 /// The transaction version of a marker (KIP-1228).
-pub static MARKER_VERSION: AddedField = AddedField {
+pub static MARKER_VERSION: NewVersionField = NewVersionField {
     message: "WriteTxnMarkersRequest",
     name: "TransactionVersion",
     after: "CoordinatorEpoch",
@@ -115,7 +115,7 @@ pub static MARKER_VERSION: AddedField = AddedField {
 };
 
 /// Whether a log directory accepts no new replicas (KIP-1066). There is only one, and it always does.
-static IS_CORDONED: AddedField = AddedField {
+static IS_CORDONED: NewVersionField = NewVersionField {
     message: "DescribeLogDirsResponse",
     name: "IsCordoned",
     after: "UsableBytes",
@@ -124,7 +124,7 @@ static IS_CORDONED: AddedField = AddedField {
     tag: 2_000_008,
 };
 
-static ALL: [&AddedField; 9] = [
+static ALL: [&NewVersionField; 9] = [
     &ACQUIRE_MODE,
     &FETCH_IS_RENEW_ACK,
     &ACKNOWLEDGE_IS_RENEW_ACK,
@@ -136,7 +136,7 @@ static ALL: [&AddedField; 9] = [
     &IS_CORDONED,
 ];
 
-impl AddedField {
+impl NewVersionField {
     /// Its value in a structure, as a number.
     pub fn get(&self, tagged: &TaggedFields) -> i64 {
         let bytes = tagged.get(&self.tag).map_or(self.default, |bytes| &bytes[..]);
@@ -165,30 +165,30 @@ pub(super) fn fallback_version(api: ApiKey, version: i16) -> Option<i16> {
 
 /// A structure or an array whose end the walk has not reached yet.
 #[derive(Default)]
-struct OpenContainer {
+struct OpenStructOrArray {
     is_structure: bool,
     /// The end of its last field without a tag; the tagged fields follow.
     untagged_end: usize,
     /// Its later fields, with their positions.
-    added_fields: Vec<(&'static AddedField, Range<usize>)>,
+    added_fields: Vec<(&'static NewVersionField, Range<usize>)>,
     /// The positions where missing later fields belong.
-    insert_positions: Vec<(&'static AddedField, usize)>,
+    insert_positions: Vec<(&'static NewVersionField, usize)>,
 }
 
 /// A replacement for some bytes.
-type Edit = (Range<usize>, Vec<u8>);
+type ByteEdit = (Range<usize>, Vec<u8>);
 
 /// Moves the added fields of a message between their positions in the newer version and tagged fields.
-struct FieldRewriter<'a> {
+struct TaggedFieldRewriter<'a> {
     body: &'a [u8],
-    fields: Vec<&'static AddedField>,
+    fields: Vec<&'static NewVersionField>,
     /// Whether to move the later fields to tags; otherwise it moves them back.
     to_tags: bool,
-    open: Vec<OpenContainer>,
-    edits: Vec<Edit>,
+    open: Vec<OpenStructOrArray>,
+    edits: Vec<ByteEdit>,
 }
 
-impl FieldRewriter<'_> {
+impl TaggedFieldRewriter<'_> {
     /// The number of structures around the innermost one.
     fn depth(&self) -> usize {
         self.open.iter().filter(|open| open.is_structure).count().saturating_sub(1)
@@ -204,7 +204,7 @@ impl FieldRewriter<'_> {
     }
 
     /// Handles the end of a structure: moves its later fields.
-    fn on_struct_end(&mut self, open: OpenContainer, end: usize) {
+    fn on_struct_end(&mut self, open: OpenStructOrArray, end: usize) {
         let mut rest = &self.body[open.untagged_end..end];
         let Ok(count) = take_u32(&mut rest) else { return };
         if self.to_tags {
@@ -265,10 +265,10 @@ impl FieldRewriter<'_> {
     }
 }
 
-impl FieldVisitor for FieldRewriter<'_> {
+impl WireFieldVisitor for TaggedFieldRewriter<'_> {
     fn open(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
-        self.open.push(OpenContainer { is_structure, untagged_end: at, ..OpenContainer::default() });
+        self.open.push(OpenStructOrArray { is_structure, untagged_end: at, ..OpenStructOrArray::default() });
     }
 
     fn close(&mut self, at: usize) {
@@ -300,29 +300,30 @@ impl FieldVisitor for FieldRewriter<'_> {
     }
 }
 
-fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WalkError> {
-    let fields: Vec<&'static AddedField> = ALL.iter().copied().filter(|added| added.message == schema.name).collect();
+fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WireFormatError> {
+    let fields: Vec<&'static NewVersionField> =
+        ALL.iter().copied().filter(|added| added.message == schema.name).collect();
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
-    let root = OpenContainer { is_structure: true, ..OpenContainer::default() };
-    let mut editor = FieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
-    let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut editor) {
+    let root = OpenStructOrArray { is_structure: true, ..OpenStructOrArray::default() };
+    let mut rewriter = TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
+    let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter) {
         Ok(()) => body.len(),
-        Err(walk::WalkError::TrailingBytes(rest)) => body.len() - rest,
+        Err(walk::WireFormatError::TrailingBytes(rest)) => body.len() - rest,
         Err(error) => return Err(error),
     };
-    if let Some(root) = editor.open.pop() {
-        editor.on_struct_end(root, end);
+    if let Some(root) = rewriter.open.pop() {
+        rewriter.on_struct_end(root, end);
     }
-    Ok(editor.apply_edits())
+    Ok(rewriter.apply_edits())
 }
 
 /// Converts a body of a later version to the previous one.
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WalkError> {
+pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
     rewrite_fields(body, schema, version, true)
 }
 
@@ -330,7 +331,7 @@ pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<B
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn from_tagged(body: &[u8], schema: &Schema, fallback: i16) -> Result<Bytes, walk::WalkError> {
+pub(super) fn from_tagged(body: &[u8], schema: &Schema, fallback: i16) -> Result<Bytes, walk::WireFormatError> {
     rewrite_fields(body, schema, fallback, false)
 }
 

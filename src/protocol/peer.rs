@@ -5,7 +5,7 @@
 use crate::batch::Batch;
 use crate::codec::{AdminRequest, RequestHeader, Response};
 use crate::error::ErrorCode;
-use crate::ids::{BrokerId, DirectoryId, EpochEnd, LeaderHint, PartitionId};
+use crate::ids::{BrokerId, CurrentLeaderHint, DirectoryId, EpochEnd, PartitionId};
 use crate::share_state::{ShareStateRequest, ShareStateResponse};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -33,12 +33,12 @@ pub struct PeerMessage {
     pub correlation_id: u64,
     pub cause: Option<EventId>,
     /// The request or response.
-    pub body: PeerBody,
+    pub body: PeerMessageBody,
 }
 
 /// A request or a response.
 #[derive(Debug, Clone, PartialEq)]
-pub enum PeerBody {
+pub enum PeerMessageBody {
     Request(PeerRequest),
     /// The response to a request.
     Response(PeerResponse),
@@ -499,7 +499,7 @@ pub struct ReplicaFetchResult {
     /// Set if the logs diverge: the follower truncates its log.
     pub diverging_epoch: Option<EpochEnd>,
     /// With an error: the leader that the responder knows.
-    pub current_leader: Option<LeaderHint>,
+    pub current_leader: Option<CurrentLeaderHint>,
 }
 
 /// A leader asks a coordinator to verify that partitions are in a transaction, or to add them (KIP-890).

@@ -23,7 +23,7 @@ pub enum DeliveryState {
 
 impl DeliveryState {
     /// Kafka's number for it.
-    pub fn number(self) -> i8 {
+    pub fn code(self) -> i8 {
         match self {
             DeliveryState::Available => 0,
             DeliveryState::Acknowledged => 2,
@@ -32,7 +32,7 @@ impl DeliveryState {
     }
 
     /// The state with a number. Unknown ones, from later releases, count as available: the record is redelivered.
-    pub fn from_number(number: i8) -> DeliveryState {
+    pub fn from_code(number: i8) -> DeliveryState {
         match number {
             2 => DeliveryState::Acknowledged,
             4 => DeliveryState::Archived,
@@ -43,7 +43,7 @@ impl DeliveryState {
 
 /// Adjacent records with the same state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StateBatch {
+pub struct ShareStateBatch {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -80,7 +80,7 @@ pub enum ShareStateOp {
         /// How many records from there on are finished; −1 if that is unknown.
         complete_count: i32,
         /// The states of records from there on.
-        batches: Vec<StateBatch>,
+        batches: Vec<ShareStateBatch>,
     },
     /// Deletes the state.
     Delete,
@@ -109,7 +109,7 @@ impl ShareStateRequest {
     }
 }
 
-/// The response to a [`ShareStateRequest`]. After a refusal only the error is set.
+/// The response to a [`ShareStateRequest`]. After an error only the error code is set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShareStateResponse {
     /// The name of Kafka's API.
@@ -126,7 +126,7 @@ pub struct ShareStateResponse {
     /// How many records from there on are finished; −1 if that is unknown.
     pub complete_count: i32,
     /// The states of records from there on; only in the response to a read.
-    pub batches: Vec<StateBatch>,
+    pub batches: Vec<ShareStateBatch>,
 }
 
 impl ShareStateResponse {

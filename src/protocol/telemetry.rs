@@ -40,7 +40,7 @@ pub struct ClientMetrics {
 }
 
 /// A metric that is read: its name after [`PREFIX`], our units per unit of the metric, and its field.
-struct MetricDef {
+struct ClientMetricDef {
     name: &'static str,
     factor: f64,
     /// Whether it is a mean time. For an interval without measurements librdkafka reports 0, and Java's client no number.
@@ -48,19 +48,19 @@ struct MetricDef {
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
 }
 
-const fn mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> MetricDef {
-    MetricDef { name, factor: 1e3, is_mean: true, field }
+const fn mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> ClientMetricDef {
+    ClientMetricDef { name, factor: 1e3, is_mean: true, field }
 }
 
 const fn scaled_metric(
     name: &'static str,
     factor: f64,
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
-) -> MetricDef {
-    MetricDef { name, factor, is_mean: false, field }
+) -> ClientMetricDef {
+    ClientMetricDef { name, factor, is_mean: false, field }
 }
 
-const METRICS: [MetricDef; 6] = [
+const METRICS: [ClientMetricDef; 6] = [
     mean_metric("producer.request.latency.avg", |told| &mut told.request_latency_us),
     mean_metric("producer.record.queue.time.avg", |told| &mut told.queue_time_us),
     scaled_metric("producer.record.retry.total", 1.0, |told| &mut told.retries),
@@ -100,13 +100,13 @@ impl ClientMetrics {
 
     fn add_metric(&mut self, metric: &[u8]) -> Result<(), MetricsDecodeError> {
         let (mut name, mut value) = (&[][..], None);
-        let mut fields = ProtoReader(metric);
+        let mut fields = ProtobufReader(metric);
         while let Some((number, field)) = fields.next_field()? {
             match (number, field) {
-                (1, ProtoField::Bytes(text)) => name = text,
+                (1, ProtobufField::Bytes(text)) => name = text,
                 // Gauges and sums both have their points in field 1. The last point is the newest.
-                (5 | 7, ProtoField::Bytes(points)) => for_each_message(points, 1, &mut |point| {
-                    value = point_value(point)?.or(value);
+                (5 | 7, ProtobufField::Bytes(points)) => for_each_message(points, 1, &mut |point| {
+                    value = data_point_value(point)?.or(value);
                     Ok(())
                 })?,
                 _ => {}
@@ -154,13 +154,13 @@ impl ClientMetrics {
 }
 
 /// The value of a data point.
-fn point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
+fn data_point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
     let mut value = None;
-    let mut fields = ProtoReader(point);
+    let mut fields = ProtobufReader(point);
     while let Some((number, field)) = fields.next_field()? {
         match (number, field) {
-            (4, ProtoField::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
-            (6, ProtoField::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
+            (4, ProtobufField::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
+            (6, ProtobufField::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
             _ => {}
         }
     }
@@ -173,9 +173,9 @@ fn for_each_message(
     field_number: u64,
     visit: &mut dyn FnMut(&[u8]) -> Result<(), MetricsDecodeError>,
 ) -> Result<(), MetricsDecodeError> {
-    let mut fields = ProtoReader(message);
+    let mut fields = ProtobufReader(message);
     while let Some((number, field)) = fields.next_field()? {
-        if let ProtoField::Bytes(inner) = field
+        if let ProtobufField::Bytes(inner) = field
             && number == field_number
         {
             visit(inner)?;
@@ -184,7 +184,7 @@ fn for_each_message(
     Ok(())
 }
 
-enum ProtoField<'a> {
+enum ProtobufField<'a> {
     Bytes(&'a [u8]),
     Fixed64(u64),
     /// A type that is not read.
@@ -192,22 +192,22 @@ enum ProtoField<'a> {
 }
 
 /// The remaining fields of a message.
-struct ProtoReader<'a>(&'a [u8]);
+struct ProtobufReader<'a>(&'a [u8]);
 
-impl<'a> ProtoReader<'a> {
-    fn next_field(&mut self) -> Result<Option<(u64, ProtoField<'a>)>, MetricsDecodeError> {
+impl<'a> ProtobufReader<'a> {
+    fn next_field(&mut self) -> Result<Option<(u64, ProtobufField<'a>)>, MetricsDecodeError> {
         if self.0.is_empty() {
             return Ok(None);
         }
         let tag = self.read_varint()?;
         let field = match tag & 7 {
-            0 => self.read_varint().map(|_| ProtoField::Other)?,
-            1 => ProtoField::Fixed64(u64::from_le_bytes(*self.read_bytes(8)?.first_chunk().expect("eight bytes"))),
+            0 => self.read_varint().map(|_| ProtobufField::Other)?,
+            1 => ProtobufField::Fixed64(u64::from_le_bytes(*self.read_bytes(8)?.first_chunk().expect("eight bytes"))),
             2 => {
                 let length = usize::try_from(self.read_varint()?).unwrap_or(usize::MAX);
-                ProtoField::Bytes(self.read_bytes(length)?)
+                ProtobufField::Bytes(self.read_bytes(length)?)
             }
-            5 => self.read_bytes(4).map(|_| ProtoField::Other)?,
+            5 => self.read_bytes(4).map(|_| ProtobufField::Other)?,
             other => return Err(MetricsDecodeError(format!("a field of wire type {other}"))),
         };
         Ok(Some((tag >> 3, field)))

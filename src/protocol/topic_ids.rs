@@ -9,7 +9,7 @@
 use crate::api::ApiKey;
 use crate::ids::TopicId;
 use crate::schema::{FieldType, Schema};
-use crate::walk::{self, FieldVisitor};
+use crate::walk::{self, WireFieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
@@ -37,27 +37,27 @@ pub fn name_to_id(name: &str) -> Option<TopicId> {
 }
 
 /// The positions of a field's values, and their content.
-struct FieldPositions {
+struct FieldByteRanges {
     field: &'static str,
     ranges: Vec<(Range<usize>, Range<usize>)>,
 }
 
-impl FieldPositions {
+impl FieldByteRanges {
     fn find(
         field: &'static str,
         body: &[u8],
         schema: &Schema,
         version: i16,
-    ) -> Result<FieldPositions, walk::WalkError> {
-        let mut positions = FieldPositions { field, ranges: Vec::new() };
+    ) -> Result<FieldByteRanges, walk::WireFormatError> {
+        let mut positions = FieldByteRanges { field, ranges: Vec::new() };
         match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut positions) {
-            Ok(()) | Err(walk::WalkError::TrailingBytes(_)) => Ok(positions),
+            Ok(()) | Err(walk::WireFormatError::TrailingBytes(_)) => Ok(positions),
             Err(error) => Err(error),
         }
     }
 }
 
-impl FieldVisitor for FieldPositions {
+impl WireFieldVisitor for FieldByteRanges {
     fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn close(&mut self, _: usize) {}
     fn value(
@@ -78,8 +78,8 @@ impl FieldVisitor for FieldPositions {
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WalkError> {
-    let positions = FieldPositions::find("TopicId", body, schema, version)?;
+pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
+    let positions = FieldByteRanges::find("TopicId", body, schema, version)?;
     let mut to = BytesMut::with_capacity(body.len() + 32 * positions.ranges.len());
     let mut at = 0;
     for (all, content) in positions.ranges {
@@ -99,7 +99,7 @@ pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result
 /// # Errors
 /// If a name does not represent a topic id.
 pub(super) fn names_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String> {
-    let positions = FieldPositions::find("Name", body, schema, TOPIC_NAMES_UPTO).map_err(|error| error.to_string())?;
+    let positions = FieldByteRanges::find("Name", body, schema, TOPIC_NAMES_UPTO).map_err(|error| error.to_string())?;
     let mut to = BytesMut::with_capacity(body.len());
     let mut at = 0;
     for (all, content) in positions.ranges {

@@ -4,7 +4,7 @@
 //! After this check every length and count is backed by bytes, no required field is null, tagged fields have their
 //! claimed length, and the number of elements is bounded, so decoding allocates a bounded multiple of the frame.
 //!
-//! [`validate`] allocates nothing. With a [`FieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
+//! [`validate`] allocates nothing. With a [`WireFieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
 //! and record batches are not checked.
 
 use crate::schema::{Field, FieldType, Schema};
@@ -19,7 +19,7 @@ pub const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
 
 /// Why bytes do not match a schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WalkError {
+pub enum WireFormatError {
     /// A field starts or continues after the end.
     #[error("{field} needs {needed} bytes where {remaining} are left")]
     Truncated {
@@ -76,7 +76,7 @@ pub enum WalkError {
 const MAX_STRING_BYTES: usize = 32_767;
 
 /// Receives the fields during a walk. Positions are byte offsets in the walked bytes.
-pub trait FieldVisitor {
+pub trait WireFieldVisitor {
     /// A structure or an array starts, or one structure in an array (`index`).
     fn open(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
     /// The structure or array that was opened last ends.
@@ -92,7 +92,7 @@ pub trait FieldVisitor {
     );
 }
 
-impl FieldVisitor for () {
+impl WireFieldVisitor for () {
     fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn close(&mut self, _: usize) {}
     fn value(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: Range<usize>, _: Option<Range<usize>>) {}
@@ -102,7 +102,7 @@ impl FieldVisitor for () {
 ///
 /// # Errors
 /// If they are not, or have more than `elements` elements.
-pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WalkError> {
+pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WireFormatError> {
     walk(bytes, 0, schema, version, elements, &mut ())
 }
 
@@ -116,18 +116,18 @@ pub fn walk(
     schema: &Schema,
     version: i16,
     elements: usize,
-    visit: &mut impl FieldVisitor,
-) -> Result<(), WalkError> {
+    visit: &mut impl WireFieldVisitor,
+) -> Result<(), WireFormatError> {
     let is_flexible = version >= schema.flexible_from;
-    let mut walker = SchemaWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
+    let mut walker = MessageWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
     walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
-        rest => Err(WalkError::TrailingBytes(rest)),
+        rest => Err(WireFormatError::TrailingBytes(rest)),
     }
 }
 
-struct SchemaWalker<'a, V> {
+struct MessageWalker<'a, V> {
     bytes: &'a [u8],
     at: usize,
     version: i16,
@@ -137,16 +137,16 @@ struct SchemaWalker<'a, V> {
     visit: &'a mut V,
 }
 
-impl<V: FieldVisitor> SchemaWalker<'_, V> {
+impl<V: WireFieldVisitor> MessageWalker<'_, V> {
     fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }
 
-    fn truncated_error(&self, field: &'static str, needed: usize) -> WalkError {
-        WalkError::Truncated { field, needed, remaining: self.remaining() }
+    fn truncated_error(&self, field: &'static str, needed: usize) -> WireFormatError {
+        WireFormatError::Truncated { field, needed, remaining: self.remaining() }
     }
 
-    fn read_range(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WalkError> {
+    fn read_range(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireFormatError> {
         if size > self.remaining() {
             return Err(self.truncated_error(field, size));
         }
@@ -155,25 +155,25 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
         Ok(range)
     }
 
-    fn read_array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WalkError> {
+    fn read_array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireFormatError> {
         let range = self.read_range(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
 
     /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the fifth contains, and
     /// drops bits that do not fit. Both are errors here.
-    fn read_varint(&mut self, field: &'static str) -> Result<u32, WalkError> {
+    fn read_varint(&mut self, field: &'static str) -> Result<u32, WireFormatError> {
         let mut rest = &self.bytes[self.at..];
         let value = varint::take_u64(&mut rest, varint::MAX_BYTES_32).map_err(|error| match error {
-            VarintError::Truncated => WalkError::Truncated { field, needed: 1, remaining: 0 },
-            VarintError::TooLong => WalkError::LongVarint { field },
+            VarintError::Truncated => WireFormatError::Truncated { field, needed: 1, remaining: 0 },
+            VarintError::TooLong => WireFormatError::LongVarint { field },
         })?;
         self.at = self.bytes.len() - rest.len();
-        u32::try_from(value).map_err(|_| WalkError::LongVarint { field })
+        u32::try_from(value).map_err(|_| WireFormatError::LongVarint { field })
     }
 
     /// A length or count; `None` for null.
-    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WalkError> {
+    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WireFormatError> {
         let length = if self.is_flexible {
             i64::from(self.read_varint(field)?) - 1
         } else if is_short {
@@ -183,17 +183,17 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
         };
         match length {
             -1 => Ok(None),
-            _ => usize::try_from(length).map(Some).map_err(|_| WalkError::NegativeLength { field, length }),
+            _ => usize::try_from(length).map(Some).map_err(|_| WireFormatError::NegativeLength { field, length }),
         }
     }
 
-    fn count_elements(&mut self, elements: usize) -> Result<(), WalkError> {
+    fn charge_elements(&mut self, elements: usize) -> Result<(), WireFormatError> {
         let left = self.elements_left.checked_sub(elements);
-        self.elements_left = left.ok_or(WalkError::TooManyElements(self.elements))?;
+        self.elements_left = left.ok_or(WireFormatError::TooManyElements(self.elements))?;
         Ok(())
     }
 
-    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
+    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireFormatError> {
         let version = self.version;
         for field in fields.iter().filter(|field| field.tag.is_none() && field.is_in(version)) {
             self.walk_value(field.name, None, field.kind, field.is_nullable(version))?;
@@ -201,13 +201,13 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
         if self.is_flexible { self.walk_tagged_fields(name, fields) } else { Ok(()) }
     }
 
-    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WalkError> {
+    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireFormatError> {
         let count = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
         // Each needs a tag and a size.
         if count > self.remaining() / 2 {
             return Err(self.truncated_error(name, count.saturating_mul(2)));
         }
-        self.count_elements(count)?;
+        self.charge_elements(count)?;
         for _ in 0..count {
             let tag = self.read_varint(name)?;
             let size = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
@@ -220,7 +220,7 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
                 Some(field) => {
                     self.walk_value(field.name, None, field.kind, field.is_nullable(self.version))?;
                     if self.at != end {
-                        return Err(WalkError::TagSize { field: field.name });
+                        return Err(WireFormatError::TagSize { field: field.name });
                     }
                 }
                 None => {
@@ -238,7 +238,7 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
         index: Option<usize>,
         kind: FieldType,
         is_nullable: bool,
-    ) -> Result<(), WalkError> {
+    ) -> Result<(), WireFormatError> {
         let start = self.at;
         if let Some(size) = kind.fixed_size() {
             let range = self.read_range(field, size)?;
@@ -267,7 +267,7 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
             _ => match self.read_length(field, kind == FieldType::String)? {
                 // The old encoding cannot represent longer ones, and Kafka has the same limit in both.
                 Some(length) if kind == FieldType::String && length > MAX_STRING_BYTES => {
-                    return Err(WalkError::LongString { field, length });
+                    return Err(WireFormatError::LongString { field, length });
                 }
                 Some(length) => {
                     let content = self.read_range(field, length)?;
@@ -283,7 +283,7 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
                 self.visit.value(field, index, kind, start..self.at, None);
                 Ok(())
             }
-            (false, false) => Err(WalkError::UnexpectedNull { field }),
+            (false, false) => Err(WireFormatError::UnexpectedNull { field }),
         }
     }
 
@@ -293,14 +293,14 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
         element: FieldType,
         count: usize,
         start: usize,
-    ) -> Result<(), WalkError> {
+    ) -> Result<(), WireFormatError> {
         // Every element needs at least one byte, or its fixed size.
         let needed = count.saturating_mul(element.fixed_size().unwrap_or(1));
         if needed > self.remaining() {
             return Err(self.truncated_error(field, needed));
         }
         if element.fixed_size().is_none() {
-            self.count_elements(count)?;
+            self.charge_elements(count)?;
         }
         self.visit.open(field, None, FieldType::Array(&FieldType::Bytes), start);
         for index in 0..count {
@@ -317,7 +317,7 @@ mod tests {
     use crate::api::ApiKey;
     use crate::schema;
 
-    fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WalkError {
+    fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WireFormatError {
         validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS).expect_err("hostile bytes")
     }
 
@@ -325,9 +325,9 @@ mod tests {
     fn a_count_without_bytes_is_refused() {
         let error = walk_error(ApiKey::Metadata, 0, &[0x7F, 0xFF, 0xFF, 0xFF]);
         let claimed = usize::try_from(i32::MAX).expect("fits");
-        assert_eq!(error, WalkError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
+        assert_eq!(error, WireFormatError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
         let error = walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
-        assert!(matches!(error, WalkError::Truncated { field: "Topics", .. }), "{error}");
+        assert!(matches!(error, WireFormatError::Truncated { field: "Topics", .. }), "{error}");
     }
 
     #[test]
@@ -344,29 +344,29 @@ mod tests {
         let schema = schema::request(ApiKey::ConsumerGroupDescribe);
         assert_eq!(validate(&named(32_767), schema, 0, 10), Ok(()));
         let error = validate(&named(32_768), schema, 0, 10).expect_err("too long");
-        assert!(matches!(error, WalkError::LongString { length: 32_768, .. }), "{error}");
+        assert!(matches!(error, WireFormatError::LongString { length: 32_768, .. }), "{error}");
     }
 
     #[test]
     fn lengths_nulls_and_tags_have_to_be_right() {
         assert_eq!(
             walk_error(ApiKey::Metadata, 0, &[0xFF, 0xFF, 0xFF, 0xFE]),
-            WalkError::NegativeLength { field: "Topics", length: -2 }
+            WireFormatError::NegativeLength { field: "Topics", length: -2 }
         );
         // Null topics: from version 1 on only.
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WalkError::UnexpectedNull { field: "Topics" });
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WireFormatError::UnexpectedNull { field: "Topics" });
         assert_eq!(validate(&[0xFF; 4], schema::request(ApiKey::Metadata), 1, 1), Ok(()));
-        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WalkError::LongVarint { field: "Topics" });
+        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WireFormatError::LongVarint { field: "Topics" });
         assert_eq!(
             walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x1F]),
-            WalkError::LongVarint { field: "Topics" }
+            WireFormatError::LongVarint { field: "Topics" }
         );
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WalkError::TrailingBytes(1));
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WireFormatError::TrailingBytes(1));
         // ListConfigResources 0: an unknown tag with three bytes is valid, with four not.
         let schema = schema::request(ApiKey::ListConfigResources);
         assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
-        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WalkError::Truncated { .. })));
-        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WalkError::TooManyElements(0)));
+        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WireFormatError::Truncated { .. })));
+        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WireFormatError::TooManyElements(0)));
     }
 
     #[test]
@@ -380,6 +380,6 @@ mod tests {
         };
         let schema = schema::request(ApiKey::Fetch);
         assert_eq!(validate(&with_tag(3), schema, 12, 1), Ok(()));
-        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WalkError::TagSize { field: "ClusterId" }));
+        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WireFormatError::TagSize { field: "ClusterId" }));
     }
 }

@@ -1,15 +1,15 @@
 //! The schemas that `produce`, `consume` and other readers and writers need. Each is requested once from the registry,
 //! ours or a remote one.
 //!
-//! Invariants: if a registry does not answer, a stream of records waits once in [`RETRY_BACKOFF`], not for each record. A
+//! Invariants: if a registry does not respond, a stream of records waits once in [`RETRY_BACKOFF`], not for each record. A
 //! record that does not fit its schema is returned with the reason. Credentials are sent only to the registry.
 //!
 //! Not here: the use of the decoded text.
 
-use super::{Json, Schema, SchemaReference, SchemaSource, wire};
+use super::{Json, ParsedSchema, SchemaReference, SchemaSource, wire};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
-use kafkarium_net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
 use kafkarium_net::http;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,14 +21,14 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_BACKOFF: Duration = Duration::from_secs(10);
 
 /// A schema, or why there is none and since when.
-type CacheEntry = Result<Arc<Schema>, (String, Instant)>;
+type CachedSchema = Result<Arc<ParsedSchema>, (String, Instant)>;
 
 /// Fetches schemas from a schema registry, caches them by id, and decodes records with them.
 #[derive(Debug)]
 pub struct SchemaCache {
-    access: Arc<RegistryConfig>,
+    config: Arc<SchemaRegistryConfig>,
     agent: ureq::Agent,
-    entries: Mutex<BTreeMap<i32, CacheEntry>>,
+    entries: Mutex<BTreeMap<i32, CachedSchema>>,
 }
 
 impl SchemaCache {
@@ -37,28 +37,28 @@ impl SchemaCache {
     ///
     /// # Errors
     /// What is wrong with the configuration.
-    pub fn for_cluster(access: &ConnectionConfig) -> Result<Option<Arc<SchemaCache>>, String> {
-        access.registry.clone().transpose()?.map(SchemaCache::new).transpose()
+    pub fn for_cluster(config: &ConnectionConfig) -> Result<Option<Arc<SchemaCache>>, String> {
+        config.registry.clone().transpose()?.map(SchemaCache::new).transpose()
     }
 
     /// A cache for this registry.
     ///
     /// # Errors
     /// If it requires TLS, and the system has no trusted authorities.
-    pub fn new(access: Arc<RegistryConfig>) -> Result<Arc<SchemaCache>, String> {
-        let agent = http::agent(&access.url, access.trusted.as_deref(), REQUEST_TIMEOUT)?;
-        Ok(Arc::new(SchemaCache { access, agent, entries: Mutex::default() }))
+    pub fn new(config: Arc<SchemaRegistryConfig>) -> Result<Arc<SchemaCache>, String> {
+        let agent = http::build_agent(&config.url, config.trusted_cas.as_deref(), REQUEST_TIMEOUT)?;
+        Ok(Arc::new(SchemaCache { config, agent, entries: Mutex::default() }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, CacheEntry>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, CachedSchema>> {
         // Consistent after every operation, even after a panic.
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn get_json(&self, path: &str) -> Result<Json, String> {
-        let url = &self.access.url;
+        let url = &self.config.url;
         let mut request = self.agent.get(format!("{url}{path}")).header("Accept", "application/json");
-        if let Some(login) = &self.access.authorization {
+        if let Some(login) = &self.config.authorization {
             request = request.header("Authorization", login.reveal());
         }
         let failed = |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
@@ -72,7 +72,7 @@ impl SchemaCache {
         Err(format!("the schema registry refuses ({}): {message}", response.status().as_u16()))
     }
 
-    fn parse_schema(&self, json: &Json) -> Result<Schema, String> {
+    fn parse_schema(&self, json: &Json) -> Result<ParsedSchema, String> {
         let mut text = SchemaSource::from_json(json).map_err(|error| error.message)?;
         let find = |reference: &SchemaReference| {
             let path =
@@ -80,11 +80,11 @@ impl SchemaCache {
             SchemaSource::from_json(&self.get_json(&path)?).map(Arc::new).map_err(|error| error.message)
         };
         let others = text.resolve_references(find)?;
-        Schema::parse(&mut text, &others, false)
+        ParsedSchema::parse(&mut text, &others, false)
     }
 
     /// The schema with an id. Waits for the registry if it is not known yet.
-    fn schema(&self, id: i32) -> Result<Arc<Schema>, String> {
+    fn schema(&self, id: i32) -> Result<Arc<ParsedSchema>, String> {
         match self.lock().get(&id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
             Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
@@ -124,7 +124,7 @@ impl SchemaCache {
     /// The latest schema of a subject, for a producer.
     ///
     /// # Errors
-    /// If there is none, or the registry does not answer.
+    /// If there is none, or the registry does not respond.
     pub fn serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
         let json = self.get_json(&format!("/subjects/{}/versions/latest", percent_encode(subject)))?;
         let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
@@ -146,7 +146,7 @@ fn percent_encode(name: &str) -> String {
 #[derive(Debug, Clone)]
 pub struct SchemaSerializer {
     id: i32,
-    schema: Arc<Schema>,
+    schema: Arc<ParsedSchema>,
 }
 
 impl SchemaSerializer {
@@ -163,9 +163,9 @@ impl SchemaSerializer {
         let as_text = || self.schema.encode(&Json::from(text));
         let bytes = match &parsed {
             None => as_text(),
-            Some(json @ Json::Text(_)) => self.schema.encode_text(text, json),
+            Some(json @ Json::Text(_)) => self.schema.encode_json_text(text, json),
             // It may be a text that looks like a number: 007.
-            Some(json) => self.schema.encode_text(text, json).or_else(|error| as_text().map_err(|_| error)),
+            Some(json) => self.schema.encode_json_text(text, json).or_else(|error| as_text().map_err(|_| error)),
         };
         bytes.map(|bytes| wire::with_header(self.id, &bytes)).map_err(|error| error.to_string())
     }
@@ -178,7 +178,7 @@ mod tests {
     #[test]
     fn a_serializer_accepts_unquoted_text() {
         let mut text = SchemaSource::from_json(&Json::object([("schema", "\"string\"".into())])).expect("a schema");
-        let schema = Arc::new(Schema::parse(&mut text, &[], false).expect("a schema"));
+        let schema = Arc::new(ParsedSchema::parse(&mut text, &[], false).expect("a schema"));
         let serializer = SchemaSerializer { id: 1, schema };
         for (value, expected) in [("Bern", "Bern"), ("\"Bern\"", "Bern"), ("007", "007"), ("7", "7")] {
             let bytes = serializer.serialize(value.as_bytes()).expect(value);

@@ -57,7 +57,7 @@ impl Json {
     }
 
     /// The name of a repeated field of an object.
-    pub(crate) fn duplicate_field(&self) -> Option<&str> {
+    pub(crate) fn find_duplicate_key(&self) -> Option<&str> {
         let mut seen = HashSet::new();
         self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }
@@ -106,11 +106,12 @@ impl Json {
 
     /// The same with the fields of every object sorted by name.
     #[must_use]
-    pub fn sorted(&self) -> Json {
+    pub fn with_sorted_keys(&self) -> Json {
         match self {
-            Json::List(items) => Json::List(items.iter().map(Json::sorted).collect()),
+            Json::List(items) => Json::List(items.iter().map(Json::with_sorted_keys).collect()),
             Json::Object(fields) => {
-                let mut fields: Vec<_> = fields.iter().map(|(name, value)| (name.clone(), value.sorted())).collect();
+                let mut fields: Vec<_> =
+                    fields.iter().map(|(name, value)| (name.clone(), value.with_sorted_keys())).collect();
                 fields.sort_by(|(one, _), (other, _)| one.cmp(other));
                 Json::Object(fields)
             }
@@ -250,7 +251,7 @@ impl JsonParser<'_> {
             Some(b'"') => self.parse_string().map(Json::Text),
             Some(b'-' | b'0'..=b'9') => {
                 let number = Decimal::parse_prefix(self.rest()).ok_or("invalid number")?;
-                self.at += number.text().len();
+                self.at += number.as_str().len();
                 Ok(Json::Number(number))
             }
             None => Err("a value is missing"),
@@ -364,7 +365,7 @@ mod tests {
         let text = r#"{"z":1,"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{}}"#;
         let json = Json::parse(text).expect("JSON");
         assert_eq!(json.to_string(), text);
-        assert_eq!(json.sorted().to_string(), r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#);
+        assert_eq!(json.with_sorted_keys().to_string(), r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#);
         assert_eq!(Json::parse(r#"{"a":1,"b":2,"a":3}"#).expect("JSON").to_string(), r#"{"b":2,"a":3}"#);
         assert!(Json::parse("{").is_err() && Json::parse("{} x").is_err());
     }

@@ -1,7 +1,7 @@
 //! Schemas: decoding and encoding of records, and the schema registry.
 //!
 //! A record from a schema registry's serializer starts with the id of its schema ([`wire`]). The [`registry`] returns the schema with that id.
-//! [`Schema`] converts the rest to JSON and back, and checks whether one schema can read the records of another.
+//! [`ParsedSchema`] converts the rest to JSON and back, and checks whether one schema can read the records of another.
 //!
 //! Invariants: no schema and no record causes a panic or endless work. The error for a record that does not fit its schema has the place and the
 //! reason.
@@ -32,27 +32,27 @@ use std::sync::Arc;
 
 /// The languages of schemas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SchemaKind {
+pub enum SchemaType {
     Avro,
     /// JSON Schema
     Json,
     Protobuf,
 }
 
-impl SchemaKind {
-    pub const ALL: [SchemaKind; 3] = [SchemaKind::Avro, SchemaKind::Json, SchemaKind::Protobuf];
+impl SchemaType {
+    pub const ALL: [SchemaType; 3] = [SchemaType::Avro, SchemaType::Json, SchemaType::Protobuf];
 
     /// Its name in the registry.
     pub fn name(self) -> &'static str {
         match self {
-            SchemaKind::Avro => "AVRO",
-            SchemaKind::Json => "JSON",
-            SchemaKind::Protobuf => "PROTOBUF",
+            SchemaType::Avro => "AVRO",
+            SchemaType::Json => "JSON",
+            SchemaType::Protobuf => "PROTOBUF",
         }
     }
 
-    pub fn from_name(name: &str) -> Option<SchemaKind> {
-        SchemaKind::ALL.into_iter().find(|kind| kind.name() == name)
+    pub fn from_name(name: &str) -> Option<SchemaType> {
+        SchemaType::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
 
@@ -69,7 +69,7 @@ pub struct SchemaReference {
 #[derive(Debug, Clone, PartialEq)]
 pub struct SchemaSource {
     /// Its language.
-    pub kind: SchemaKind,
+    pub kind: SchemaType,
     /// Its text.
     pub schema: String,
     /// The schemas that it needs.
@@ -93,10 +93,10 @@ impl SchemaSource {
     /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
-            SchemaKind::Avro => Json::parse(&self.schema)
-                .map_or_else(|_| self.schema.clone(), |json| AvroSchema::canonical(&json, false)),
-            SchemaKind::Json => self.schema.clone(),
-            SchemaKind::Protobuf => ProtobufSchema::normalize(&self.schema),
+            SchemaType::Avro => Json::parse(&self.schema)
+                .map_or_else(|_| self.schema.clone(), |json| AvroSchema::canonical_text(&json, false)),
+            SchemaType::Json => self.schema.clone(),
+            SchemaType::Protobuf => ProtobufSchema::normalize(&self.schema),
         };
         let normalized = SchemaSource { schema: normalized, ..self.clone() };
         let fields = [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
@@ -143,14 +143,14 @@ impl SchemaSource {
 
 /// A parsed schema.
 #[derive(Debug, Clone)]
-pub enum Schema {
+pub enum ParsedSchema {
     Avro(AvroSchema),
     /// JSON Schema
     Json(JsonSchema),
     Protobuf(ProtobufSchema),
 }
 
-impl Schema {
+impl ParsedSchema {
     /// Parses a schema and replaces its text by the canonical form. `others` are all schemas that it needs, with their names there, each after those
     /// that it needs itself; `normalize`: the order of unknown fields does not count.
     ///
@@ -160,28 +160,28 @@ impl Schema {
         text: &mut SchemaSource,
         others: &[(String, Arc<SchemaSource>)],
         normalize: bool,
-    ) -> Result<Schema, String> {
+    ) -> Result<ParsedSchema, String> {
         if let Some((name, other)) = others.iter().find(|(_, other)| other.kind != text.kind) {
             return Err(format!("{name} is a schema of type {}", other.kind.name()));
         }
-        if text.kind == SchemaKind::Protobuf {
+        if text.kind == SchemaType::Protobuf {
             let others: Vec<(&str, &str)> =
                 others.iter().map(|(name, other)| (name.as_str(), other.schema.as_str())).collect();
             let (schema, source) = ProtobufSchema::parse(&text.schema, &others)?;
             text.schema = source;
-            return Ok(Schema::Protobuf(schema));
+            return Ok(ParsedSchema::Protobuf(schema));
         }
         let json = Json::parse(&text.schema)?;
         let read = |(name, other): &(String, Arc<SchemaSource>)| Ok((name.clone(), Json::parse(&other.schema)?));
         let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
-        if text.kind == SchemaKind::Json {
+        if text.kind == SchemaType::Json {
             let schema = JsonSchema::parse(&json, others)?;
-            text.schema = if normalize { json.sorted() } else { json }.to_string();
-            return Ok(Schema::Json(schema));
+            text.schema = if normalize { json.with_sorted_keys() } else { json }.to_string();
+            return Ok(ParsedSchema::Json(schema));
         }
         let avro = AvroSchema::parse(&json, &others.iter().map(|(_, other)| other).collect::<Vec<_>>())?;
-        text.schema = AvroSchema::canonical(&json, normalize);
-        Ok(Schema::Avro(avro))
+        text.schema = AvroSchema::canonical_text(&json, normalize);
+        Ok(ParsedSchema::Avro(avro))
     }
 
     /// The text of an Avro schema with its references included. `None`: it is another type, or invalid.
@@ -190,7 +190,7 @@ impl Schema {
         others: &[(String, Arc<SchemaSource>)],
         normalize: bool,
     ) -> Option<String> {
-        if text.kind != SchemaKind::Avro {
+        if text.kind != SchemaType::Avro {
             return None;
         }
         let others = others.iter().map(|(_, other)| Json::parse(&other.schema).ok()).collect::<Option<Vec<Json>>>()?;
@@ -203,12 +203,12 @@ impl Schema {
 
     /// An error that prevents the registration of a schema, but not its use.
     fn registration_error(&self) -> Option<String> {
-        if let Schema::Avro(avro) = self { avro.find_invalid_default() } else { None }
+        if let ParsedSchema::Avro(avro) = self { avro.find_invalid_default() } else { None }
     }
 
     /// The schema's descriptor, for clients without a parser: only Protobuf has one.
     pub fn descriptor_base64(&self) -> Option<String> {
-        if let Schema::Protobuf(schema) = self { Some(schema.descriptor_base64()) } else { None }
+        if let ParsedSchema::Protobuf(schema) = self { Some(schema.descriptor_base64()) } else { None }
     }
 
     /// The value after the schema's id in a record, as JSON.
@@ -217,9 +217,9 @@ impl Schema {
     /// What does not fit, and why.
     pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
         match self {
-            Schema::Avro(avro) => avro.decode(bytes),
-            Schema::Json(schema) => schema.decode(bytes),
-            Schema::Protobuf(schema) => schema.decode(bytes),
+            ParsedSchema::Avro(avro) => avro.decode(bytes),
+            ParsedSchema::Json(schema) => schema.decode(bytes),
+            ParsedSchema::Protobuf(schema) => schema.decode(bytes),
         }
     }
 
@@ -227,9 +227,9 @@ impl Schema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn encode_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaError> {
         let bytes = self.encode(value)?;
-        Ok(if matches!(self, Schema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
+        Ok(if matches!(self, ParsedSchema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
     }
 
     /// The bytes of a value, which follow the schema's id.
@@ -238,20 +238,22 @@ impl Schema {
     /// What does not fit, and why.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
         match self {
-            Schema::Avro(avro) => avro.encode(value),
-            Schema::Json(schema) => schema.encode(value),
-            Schema::Protobuf(schema) => schema.encode(value),
+            ParsedSchema::Avro(avro) => avro.encode(value),
+            ParsedSchema::Json(schema) => schema.encode(value),
+            ParsedSchema::Protobuf(schema) => schema.encode(value),
         }
     }
 
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn incompatibilities(&self, writer: &Schema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(&self, writer: &ParsedSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
         match (self, writer) {
-            (Schema::Avro(reader), Schema::Avro(writer)) => reader.incompatibilities(writer, roles),
-            (Schema::Json(reader), Schema::Json(writer)) => reader.incompatibilities(writer, roles),
-            (Schema::Protobuf(reader), Schema::Protobuf(writer)) => reader.incompatibilities(writer, roles),
+            (ParsedSchema::Avro(reader), ParsedSchema::Avro(writer)) => reader.incompatibilities(writer, context),
+            (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => reader.incompatibilities(writer, context),
+            (ParsedSchema::Protobuf(reader), ParsedSchema::Protobuf(writer)) => {
+                reader.incompatibilities(writer, context)
+            }
             _ => {
-                let reason = format!("{} and {} are of different types", roles.reader, roles.writer);
+                let reason = format!("{} and {} are of different types", context.reader, context.writer);
                 vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: "/".to_owned(), reason }]
             }
         }
@@ -288,9 +290,10 @@ impl fmt::Display for SchemaError {
     }
 }
 
-/// The names of two compared schemas in messages: `the new schema`, `version 2`.
+/// The options of a compatibility check, and the names of the two schemas in its messages: `the new schema`, `version
+/// 2`.
 #[derive(Debug, Clone, Copy)]
-pub struct CompatibilityContext<'a> {
+pub struct CompatibilityOptions<'a> {
     pub reader: &'a str,
     /// The schema of the writer.
     pub writer: &'a str,
@@ -366,11 +369,11 @@ impl CompatibilityLevel {
         )
     }
 
-    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`CompatibilityContext`].
-    pub fn check(self, new: &Schema, old: &Schema, name: &str, is_lenient: bool) -> Vec<Incompatibility> {
+    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`CompatibilityOptions`].
+    pub fn check(self, new: &ParsedSchema, old: &ParsedSchema, name: &str, is_lenient: bool) -> Vec<Incompatibility> {
         const NEW: &str = "the new schema";
-        let backward = || new.incompatibilities(old, CompatibilityContext { reader: NEW, writer: name, is_lenient });
-        let forward = || old.incompatibilities(new, CompatibilityContext { reader: name, writer: NEW, is_lenient });
+        let backward = || new.incompatibilities(old, CompatibilityOptions { reader: NEW, writer: name, is_lenient });
+        let forward = || old.incompatibilities(new, CompatibilityOptions { reader: name, writer: NEW, is_lenient });
         match self {
             CompatibilityLevel::None => Vec::new(),
             CompatibilityLevel::Backward | CompatibilityLevel::BackwardTransitive => backward(),

@@ -8,9 +8,9 @@
 //!
 //! Not here: rows (`kafkarium_text`).
 
-use super::statement::{error_message, quote_identifier};
+use super::statement::{quote_identifier, sqlite_message};
 use kafkarium_command::decimal::Decimal;
-use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators, as_utf8, column_name};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, as_utf8, column_name};
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use std::borrow::Cow;
@@ -23,12 +23,12 @@ const DIGITS_COLLATION: &str = "digits";
 
 /// What the cells of a column have in common.
 #[derive(Debug, Clone, Copy)]
-struct ColumnStats {
+struct CsvColumnStats {
     /// All of its cells are numbers with a point, or with none.
     has_points: bool,
     /// All of its cells are numbers with a comma, or with none.
     has_commas: bool,
-    /// A comma is surely no sign between thousands.
+    /// Some comma cannot be a thousands separator.
     has_decimal_comma: bool,
     /// Some cells would lose digits as numbers.
     loses_digits: bool,
@@ -37,17 +37,17 @@ struct ColumnStats {
 
 /// How the cells of a column are converted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ColumnType {
-    /// Each by itself
+enum CsvColumnType {
+    /// Each cell is converted separately.
     PerCell,
     /// As numbers whose decimal sign is a comma
     DecimalComma,
-    /// As digits that stay
+    /// The cells stay text, so that no digit is lost.
     Digits { is_comma: bool },
 }
 
-impl ColumnStats {
-    const NEW: ColumnStats = ColumnStats {
+impl CsvColumnStats {
+    const NEW: CsvColumnStats = CsvColumnStats {
         has_points: true,
         has_commas: true,
         has_decimal_comma: false,
@@ -65,18 +65,18 @@ impl ColumnStats {
         self.has_commas &= comma.is_some();
         self.has_decimal_comma |= cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
         let number = if self.has_points { Some(Cow::Borrowed(cell)) } else { comma.map(Cow::Owned) };
-        self.loses_digits |= number.is_some_and(|number| exact_number(&number).is_none());
+        self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
     }
 
-    fn column_type(self, separator: u8) -> ColumnType {
+    fn column_type(self, separator: u8) -> CsvColumnType {
         let is_comma =
             !self.has_points && self.has_commas && (separator == b';' || separator == b'\t' && self.has_decimal_comma);
         match (self.loses_digits, is_comma) {
-            _ if self.is_empty => ColumnType::PerCell,
-            (true, true) => ColumnType::Digits { is_comma },
-            (true, false) if self.has_points => ColumnType::Digits { is_comma },
-            (false, true) => ColumnType::DecimalComma,
-            _ => ColumnType::PerCell,
+            _ if self.is_empty => CsvColumnType::PerCell,
+            (true, true) => CsvColumnType::Digits { is_comma },
+            (true, false) if self.has_points => CsvColumnType::Digits { is_comma },
+            (false, true) => CsvColumnType::DecimalComma,
+            _ => CsvColumnType::PerCell,
         }
     }
 }
@@ -92,27 +92,29 @@ fn to_decimal_point(cell: &str) -> Option<String> {
     }
     let plain = integer.replace('.', "");
     let plain = rest.map_or(plain.clone(), |rest| format!("{plain}.{rest}"));
-    Decimal::parse(&plain).filter(|number| !number.text().contains(['e', 'E'])).map(|_| plain)
+    Decimal::parse(&plain).filter(|number| !number.as_str().contains(['e', 'E'])).map(|_| plain)
 }
 
-/// The number of SQLite that is written exactly so.
-fn exact_number(cell: &str) -> Option<Value> {
+/// The SQLite number that prints as exactly this text.
+fn parse_lossless_number(cell: &str) -> Option<Value> {
     Decimal::parse(cell)?;
     let integer = cell.parse::<i64>().ok().filter(|number| number.to_string() == cell).map(Value::Integer);
     let real = || cell.parse::<f64>().ok().filter(|number| format!("{number:?}") == cell).map(Value::Real);
     integer.or_else(real)
 }
 
-fn cell_value(cell: &str, column_type: ColumnType) -> Value {
+fn cell_value(cell: &str, column_type: CsvColumnType) -> Value {
     let number = match column_type {
-        ColumnType::DecimalComma | ColumnType::Digits { is_comma: true } => to_decimal_point(cell).map(Cow::Owned),
+        CsvColumnType::DecimalComma | CsvColumnType::Digits { is_comma: true } => {
+            to_decimal_point(cell).map(Cow::Owned)
+        }
         _ => None,
     };
     let number = number.unwrap_or(Cow::Borrowed(cell));
     match column_type {
         _ if cell.is_empty() => Value::Null,
-        ColumnType::Digits { .. } => Value::Text(number.into_owned()),
-        _ => exact_number(&number).unwrap_or_else(|| Value::Text(number.into_owned())),
+        CsvColumnType::Digits { .. } => Value::Text(number.into_owned()),
+        _ => parse_lossless_number(&number).unwrap_or_else(|| Value::Text(number.into_owned())),
     }
 }
 
@@ -120,16 +122,21 @@ fn cell_value(cell: &str, column_type: ColumnType) -> Value {
 ///
 /// # Errors
 /// Why it cannot be read, with the line.
-pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), String> {
-    let open =
-        || CsvRows::open(File::open(path).map_err(|error| error.to_string())?, None, MixedSeparators::UseMostFrequent);
+pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), String> {
+    let open = || {
+        CsvRowReader::open(
+            File::open(path).map_err(|error| error.to_string())?,
+            None,
+            MixedSeparatorPolicy::UseMostFrequent,
+        )
+    };
     let mut rows = open()?;
     let separator = rows.separator();
-    let (mut titles, mut stats): (Vec<String>, Vec<ColumnStats>) = (Vec::new(), Vec::new());
+    let (mut titles, mut stats): (Vec<String>, Vec<CsvColumnStats>) = (Vec::new(), Vec::new());
     for_each_cell(&mut rows, |position, cell| {
         if let Some(title) = position.title {
             titles.push(column_name(title.as_bytes())?.to_owned());
-            stats.push(ColumnStats::NEW);
+            stats.push(CsvColumnStats::NEW);
             return Ok(());
         }
         let nameless = titles.iter().filter(|title| title.is_empty()).count();
@@ -145,9 +152,9 @@ pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), Strin
         return Err("it is empty, and its first line should have the names of its columns".to_owned());
     }
     // Spreadsheets end lines with separators behind which there is nothing.
-    let is_there = |(title, column): (&String, &ColumnStats)| !title.is_empty() || !column.is_empty;
+    let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || !column.is_empty;
     let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
-    let column_types: Vec<ColumnType> = stats.into_iter().map(|column| column.column_type(separator)).collect();
+    let column_types: Vec<CsvColumnType> = stats.into_iter().map(|column| column.column_type(separator)).collect();
     let declared = titles.iter().zip(&column_types).enumerate().filter(|(position, _)| are_there[*position]).map(
         |(position, (title, column_types))| {
             let name = if title.is_empty() {
@@ -155,11 +162,15 @@ pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), Strin
             } else {
                 quote_identifier(title)
             };
-            if matches!(column_types, ColumnType::Digits { .. }) { format!("{name} text collate digits") } else { name }
+            if matches!(column_types, CsvColumnType::Digits { .. }) {
+                format!("{name} text collate digits")
+            } else {
+                name
+            }
         },
     );
     let declared: Vec<String> = declared.collect();
-    let failed = |error: rusqlite::Error| error_message(&error);
+    let failed = |error: rusqlite::Error| sqlite_message(&error);
     db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
     let table = quote_identifier(name);
     db.execute_batch(&format!("create temp table {table} ({})", declared.join(", "))).map_err(failed)?;
@@ -178,7 +189,7 @@ pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), Strin
 }
 
 /// A cell's column.
-struct CellPosition<'a> {
+struct CsvCellPosition<'a> {
     column: usize,
     /// The cell, if it is the name of a column.
     title: Option<&'a str>,
@@ -186,11 +197,11 @@ struct CellPosition<'a> {
 
 /// Passes on each cell of each row: as many as there are names.
 fn for_each_cell(
-    rows: &mut CsvRows<File>,
-    mut visit: impl FnMut(CellPosition<'_>, &str) -> Result<(), String>,
+    rows: &mut CsvRowReader<File>,
+    mut visit: impl FnMut(CsvCellPosition<'_>, &str) -> Result<(), String>,
 ) -> Result<(), String> {
     let (mut row, mut width) = (ByteRecord::new(), 0);
-    while let Some(line) = rows.next(&mut row)? {
+    while let Some(line) = rows.read_row(&mut row)? {
         let is_header = width == 0;
         if !is_header && row.iter().all(<[u8]>::is_empty) {
             continue;
@@ -201,7 +212,7 @@ fn for_each_cell(
             // Spreadsheets leave empty cells at the end of a row out, and add some.
             let cell = as_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
-                visit(CellPosition { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
+                visit(CsvCellPosition { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
             } else if !cell.is_empty() {
                 return Err(with_position(format!("`{cell}` has no column name in the header")));
             }
@@ -223,18 +234,18 @@ fn compare_numeric(one: &str, other: &str) -> Ordering {
 mod tests {
     use super::*;
 
-    /// Loads a table and answers a question about it.
+    /// Loads a table and runs a query on it.
     fn query_csv(saved: &[u8], sql: &str) -> Result<String, String> {
         let db = Connection::open_in_memory().expect("a database");
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("t.csv");
         std::fs::write(&path, saved).expect("written");
-        load(&db, "t", &path)?;
+        load_csv(&db, "t", &path)?;
         db.query_row(sql, [], |row| row.get(0)).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn however_a_file_is_saved_it_is_the_same_table() {
+    fn every_encoding_and_separator_gives_the_same_table() {
         let utf16: Vec<u8> = "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n"
             .encode_utf16()
             .flat_map(u16::to_le_bytes)
@@ -253,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn digits_stay_and_count() {
+    fn numeric_text_keeps_its_digits_and_compares_by_value() {
         let all = "select group_concat(a, ' ') from t";
         assert_eq!(query_csv(b"a\n1E3\n1.10\n0805\n", all).as_deref(), Ok("1E3 1.10 0805"));
         let prices = b"a\n10.50\n9.25\n1.10\n";

@@ -12,16 +12,16 @@ use serde_json::json;
 use std::borrow::Cow;
 use std::sync::{Arc, Mutex};
 
-/// A part of a record that is bytes to Kafka.
+/// The key or the value of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RecordPart {
+pub enum KeyOrValue {
     Key,
     Value,
 }
 
-/// What a key or a value is in a table.
+/// A record's key or value as an SQL value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Cell<'a> {
+pub enum DecodedCell<'a> {
     /// There is none: a tombstone, or a record without a key.
     Null,
     /// Text, which may be JSON.
@@ -30,12 +30,12 @@ pub enum Cell<'a> {
     Blob(&'a [u8]),
 }
 
-impl ToSql for Cell<'_> {
+impl ToSql for DecodedCell<'_> {
     fn to_sql(&self, to: Assign<'_>) -> rusqlite::Result<()> {
         let value = match self {
-            Cell::Null => ValueRef::Null,
-            Cell::Text(text) => ValueRef::Text(text.as_bytes()),
-            Cell::Blob(bytes) => ValueRef::Blob(bytes),
+            DecodedCell::Null => ValueRef::Null,
+            DecodedCell::Text(text) => ValueRef::Text(text.as_bytes()),
+            DecodedCell::Blob(bytes) => ValueRef::Blob(bytes),
         };
         value.to_sql(to)
     }
@@ -46,29 +46,29 @@ impl ToSql for Cell<'_> {
 /// Data that names a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
 /// the same if it is written to another topic.
 #[derive(Debug, Default)]
-pub struct Decoder {
+pub struct CellDecoder {
     schemas: Option<Arc<SchemaCache>>,
     schema_errors: Mutex<Option<(u64, String)>>,
 }
 
-impl Decoder {
+impl CellDecoder {
     /// A decoder that uses a schema registry if there is one.
-    pub fn new(schemas: Option<Arc<SchemaCache>>) -> Decoder {
-        Decoder { schemas, schema_errors: Mutex::default() }
+    pub fn new(schemas: Option<Arc<SchemaCache>>) -> CellDecoder {
+        CellDecoder { schemas, schema_errors: Mutex::default() }
     }
 
-    /// What this part of a record is.
-    pub(super) fn decode<'a>(&self, part: RecordPart, bytes: Option<&'a [u8]>) -> Cell<'a> {
-        let Some(bytes) = bytes else { return Cell::Null };
+    /// Decodes the key or the value of a record of a topic.
+    pub(super) fn decode<'a>(&self, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedCell<'a> {
+        let Some(bytes) = bytes else { return DecodedCell::Null };
         match self.schemas.as_ref().and_then(|schemas| schemas.decode(bytes)) {
-            Some(Ok(text)) => return Cell::Text(Cow::Owned(text)),
+            Some(Ok(text)) => return DecodedCell::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
-            Some(Err(reason)) if part == RecordPart::Value => {
+            Some(Err(reason)) if part == KeyOrValue::Value => {
                 lock(&self.schema_errors).get_or_insert((0, reason)).0 += 1
             }
             _ => {}
         }
-        std::str::from_utf8(bytes).map_or(Cell::Blob(bytes), |text| Cell::Text(Cow::Borrowed(text)))
+        std::str::from_utf8(bytes).map_or(DecodedCell::Blob(bytes), |text| DecodedCell::Text(Cow::Borrowed(text)))
     }
 
     /// How many values name a schema that cannot decode them, and the first error.
@@ -77,7 +77,7 @@ impl Decoder {
     }
 }
 
-/// A record, as far as a query wants it.
+/// A record as a row, with the columns that a query needs.
 #[derive(Debug)]
 pub(super) struct RecordRow {
     pub partition: i32,
@@ -111,12 +111,12 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
     (!headers.is_empty()).then(|| format!("{{{}}}", headers.iter().map(entry).collect::<Vec<_>>().join(",")))
 }
 
-/// Counts a value that `->` and `->>` can read nothing from.
-pub(super) fn check_json(cell: &Cell<'_>, monitor: &QueryMonitor) {
+/// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read.
+pub(super) fn count_non_json(cell: &DecodedCell<'_>, monitor: &QueryMonitor) {
     let (is_json, bytes) = match cell {
-        Cell::Null => (true, &[][..]),
-        Cell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
-        Cell::Blob(bytes) => (false, *bytes),
+        DecodedCell::Null => (true, &[][..]),
+        DecodedCell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
+        DecodedCell::Blob(bytes) => (false, *bytes),
     };
     if wire::split_header(bytes).is_some() {
         monitor.count_schema_value();
@@ -130,9 +130,9 @@ mod tests {
 
     #[test]
     fn bytes_that_are_text_are_text() {
-        let decoder = Decoder::default();
-        assert_eq!(decoder.decode(RecordPart::Value, Some(b"{\"a\":1}")), Cell::Text("{\"a\":1}".into()));
-        assert_eq!(decoder.decode(RecordPart::Key, Some(b"\xff\x00")), Cell::Blob(b"\xff\x00"));
+        let decoder = CellDecoder::default();
+        assert_eq!(decoder.decode(KeyOrValue::Value, Some(b"{\"a\":1}")), DecodedCell::Text("{\"a\":1}".into()));
+        assert_eq!(decoder.decode(KeyOrValue::Key, Some(b"\xff\x00")), DecodedCell::Blob(b"\xff\x00"));
     }
 
     #[test]

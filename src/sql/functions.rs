@@ -3,7 +3,7 @@
 //!
 //! For JSON they return SQLite's own result, from a second connection.
 
-use super::SessionShared;
+use super::SqlContext;
 use kafkarium_command::values::parse_duration;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::types::Value;
@@ -18,7 +18,7 @@ const JSON_SUBTYPE: c_uint = 74;
 const INTEGER_LIMIT: f64 = 9_223_372_036_854_775_808.0;
 
 /// Registers the functions with a connection.
-pub(super) fn register(db: &Connection, shared: &Arc<SessionShared>) -> Result<()> {
+pub(super) fn register(db: &Connection, shared: &Arc<SqlContext>) -> Result<()> {
     let deterministic = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC;
     let clock = Arc::clone(shared);
     // The time is paused while a query runs, so that every record is compared with the same moment.

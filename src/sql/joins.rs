@@ -6,10 +6,10 @@
 //!
 //! Invariant: a topic that a statement writes to is never replaced.
 
-use super::decoding::{self, RecordPart};
-use super::range::ScanRange;
-use super::statement::{PlanStep, error_message, query_plan, quote_identifier, tokenize};
-use super::{QueryError, SessionShared};
+use super::decoding::{self, KeyOrValue};
+use super::range::TopicScanRange;
+use super::statement::{QueryPlanStep, query_plan, quote_identifier, sqlite_message, tokenize};
+use super::{QueryError, SqlContext};
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
 use std::collections::BTreeSet;
@@ -18,21 +18,21 @@ use std::collections::BTreeSet;
 const PLAIN_COLUMNS: [&str; 3] = ["key", "partition, offset", "timestamp"];
 /// Fields of JSON that are tried.
 const FIELDS_MAX: usize = 30;
-/// How an index is called, before its number.
+/// The prefix of an index's name, before its number.
 const INDEX_PREFIX: &str = "kafkarium_join_";
 const COLUMNS: &str =
     "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
 
 /// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
-fn scanned_topic(step: &PlanStep) -> Option<&str> {
+fn scanned_topic(step: &QueryPlanStep) -> Option<&str> {
     let (_, index) = step.detail.split_once(" VIRTUAL TABLE INDEX ")?;
     let (codes, rest) = index.split_once(':')?.1.split_once(' ')?;
     (!codes.contains("k=")).then(|| rest.split(' ').next()).flatten()
 }
 
-/// Topics that a plan goes through more than once.
-fn rescanned_topics(plan: &[PlanStep], topics: &BTreeSet<String>) -> BTreeSet<String> {
-    let is_loop = |step: &PlanStep| step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ");
+/// The topics that a plan scans more than once.
+fn rescanned_topics(plan: &[QueryPlanStep], topics: &BTreeSet<String>) -> BTreeSet<String> {
+    let is_loop = |step: &QueryPlanStep| step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ");
     let is_inner = |position: usize| {
         let step = &plan[position];
         let mut above = step.parent;
@@ -50,7 +50,7 @@ fn rescanned_topics(plan: &[PlanStep], topics: &BTreeSet<String>) -> BTreeSet<St
 }
 
 /// The fields of JSON that a statement names, as expressions: `value ->> 'order'`.
-fn json_fields(tokens: &[&str]) -> Vec<String> {
+fn json_field_exprs(tokens: &[&str]) -> Vec<String> {
     let is = |position: usize, word: &str| tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word));
     let mut found = Vec::new();
     for position in 0..tokens.len() {
@@ -81,7 +81,7 @@ fn json_fields(tokens: &[&str]) -> Vec<String> {
 }
 
 /// Whether a statement writes to a table.
-fn is_written(tokens: &[&str], name: &str) -> bool {
+fn writes_to_table(tokens: &[&str], name: &str) -> bool {
     let is_name = |token: &str| token.trim_matches(['"', '`']).eq_ignore_ascii_case(name);
     let writes = |word: &str| ["into", "update"].iter().any(|verb| word.eq_ignore_ascii_case(verb));
     let is_deleted = |at: usize| at > 1 && tokens[at - 2].eq_ignore_ascii_case("delete");
@@ -98,34 +98,34 @@ fn create_table(db: &Connection, topic: &str, candidates: &[String]) -> rusqlite
     Ok(())
 }
 
-fn create_index_sql(topic: &str, number: usize, what: &str) -> String {
+fn create_index_sql(topic: &str, number: usize, expression: &str) -> String {
     format!(
-        "create index temp.{} on {} ({what})",
+        "create index temp.{} on {} ({expression})",
         quote_identifier(&format!("{INDEX_PREFIX}{number}_{topic}")),
         quote_identifier(topic)
     )
 }
 
-fn fill_table(db: &Connection, shared: &SessionShared, topic: &str) -> Result<(), QueryError> {
+fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), QueryError> {
     let mut insert =
         db.prepare(&format!("insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", quote_identifier(topic)))?;
-    let mut feed = shared.open_reader(topic, &ScanRange::default());
+    let mut feed = shared.open_reader(topic, &TopicScanRange::default());
     db.execute_batch("begin")?;
     let mut take = |partition: i32, record: &Record| {
-        let key = shared.decoder.decode(RecordPart::Key, record.key.as_deref());
-        let value = shared.decoder.decode(RecordPart::Value, record.value.as_deref());
+        let key = shared.decoder.decode(KeyOrValue::Key, record.key.as_deref());
+        let value = shared.decoder.decode(KeyOrValue::Value, record.value.as_deref());
         shared.monitor.count_record();
         if shared.reads_json() {
-            decoding::check_json(&value, &shared.monitor);
+            decoding::count_non_json(&value, &shared.monitor);
         }
         let headers = decoding::headers_to_json(&record.headers);
         insert.execute(params![partition, record.offset, record.timestamp, key, value, headers, topic])
     };
     let read = loop {
-        match feed.next() {
+        match feed.next_records() {
             Ok(Some((partition, records))) => {
                 if let Err(error) = records.iter().try_for_each(|record| take(partition, record).map(drop)) {
-                    break Err(error_message(&error));
+                    break Err(sqlite_message(&error));
                 }
             }
             Ok(None) => break Ok(()),
@@ -136,7 +136,7 @@ fn fill_table(db: &Connection, shared: &SessionShared, topic: &str) -> Result<()
     read.map_err(QueryError::Query)
 }
 
-/// Topics that are tables of SQLite's own while a statement runs.
+/// The topics that are copied into temporary tables while a statement runs.
 #[derive(Debug, Default)]
 pub(super) struct MaterializedTopics(Vec<String>);
 
@@ -147,7 +147,7 @@ impl MaterializedTopics {
     /// If a topic cannot be read.
     pub(crate) fn for_statement(
         db: &Connection,
-        shared: &SessionShared,
+        shared: &SqlContext,
         topics: &BTreeSet<String>,
         sql: &str,
     ) -> Result<MaterializedTopics, QueryError> {
@@ -158,7 +158,7 @@ impl MaterializedTopics {
         }
         let filled = materialized.materialize(db, shared, topics, sql);
         if filled.is_err() {
-            materialized.restore(db)?;
+            materialized.drop_tables(db)?;
         }
         filled.map(|()| materialized)
     }
@@ -166,7 +166,7 @@ impl MaterializedTopics {
     fn materialize(
         &mut self,
         db: &Connection,
-        shared: &SessionShared,
+        shared: &SqlContext,
         topics: &BTreeSet<String>,
         sql: &str,
     ) -> Result<(), QueryError> {
@@ -178,9 +178,9 @@ impl MaterializedTopics {
         }
         let tokens = tokenize(sql);
         let candidates: Vec<String> =
-            PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_fields(&tokens)).collect();
+            PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_field_exprs(&tokens)).collect();
         // If one is a table, SQLite may begin with it and read another one repeatedly.
-        while let Some(topic) = slow.iter().find(|topic| !self.0.contains(topic) && !is_written(&tokens, topic)) {
+        while let Some(topic) = slow.iter().find(|topic| !self.0.contains(topic) && !writes_to_table(&tokens, topic)) {
             create_table(db, topic, &candidates)?;
             self.0.push(topic.clone());
             steps = query_plan(db, sql)?;
@@ -202,7 +202,7 @@ impl MaterializedTopics {
     }
 
     /// Replaces the tables by topics again, after the statement.
-    pub fn restore(&mut self, db: &Connection) -> rusqlite::Result<()> {
+    pub fn drop_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
         self.0.drain(..).try_for_each(|topic| {
             let table = quote_identifier(&topic);
             db.execute_batch(&format!("drop table temp.{table}; create virtual table temp.{table} using topic"))
@@ -220,7 +220,7 @@ mod tests {
             and cast(p.value->>'c' as text) = o.key and o.value ->> 'it''s' = 1";
         let expected =
             ["value ->> 'city'", "value -> 'a' -> 0 ->> 'b'", "value ->> 'id'", "cast(value ->> 'c' as text)"];
-        assert_eq!(json_fields(&tokenize(sql))[..4], expected);
+        assert_eq!(json_field_exprs(&tokenize(sql))[..4], expected);
     }
 
     #[test]
@@ -228,15 +228,18 @@ mod tests {
         let tokens = tokenize(
             "insert into \"big-orders\" (key) select o.key from orders o join \"big-orders\" b using (offset)",
         );
-        assert_eq!(["big-orders", "orders", "BIG-ORDERS"].map(|name| is_written(&tokens, name)), [true, false, true]);
-        assert!(is_written(&super::tokenize("delete from orders"), "orders"));
+        assert_eq!(
+            ["big-orders", "orders", "BIG-ORDERS"].map(|name| writes_to_table(&tokens, name)),
+            [true, false, true]
+        );
+        assert!(writes_to_table(&super::tokenize("delete from orders"), "orders"));
     }
 
     #[test]
     fn the_plan_shows_which_topics_are_rescanned() {
-        let step = |id, parent, detail: &str| PlanStep { id, parent, detail: detail.to_owned() };
+        let step = |id, parent, detail: &str| QueryPlanStep { id, parent, detail: detail.to_owned() };
         let topics = ["orders", "payments"].map(str::to_owned).into_iter().collect();
-        let found = |plan: &[PlanStep]| rescanned_topics(plan, &topics).into_iter().collect::<Vec<_>>();
+        let found = |plan: &[QueryPlanStep]| rescanned_topics(plan, &topics).into_iter().collect::<Vec<_>>();
         let orders = || step(1, 0, "SCAN o VIRTUAL TABLE INDEX 0: orders");
         assert_eq!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:p= payments LEFT-JOIN")]), ["payments"]);
         assert!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:k= payments")]).is_empty(), "by its key");

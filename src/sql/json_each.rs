@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_json_has_no_rows() {
+    fn a_value_that_is_not_json_has_no_rows() {
         let db = Connection::open_in_memory().expect("a database");
         register(&db).expect("known");
         let query = |sql: &str| db.query_row(sql, [], |row| row.get::<_, String>(0)).map_err(|error| error.to_string());

@@ -11,7 +11,7 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-mod catalogue;
+mod catalog;
 pub mod cell;
 mod csv_table;
 pub mod decoding;
@@ -34,8 +34,8 @@ mod writer;
 pub use monitor::{QueryMonitor, QueryProgress};
 pub use rusqlite::types::ValueRef;
 
-use catalogue::Catalogue;
-use decoding::Decoder;
+use catalog::TableCatalog;
+use decoding::CellDecoder;
 use joins::MaterializedTopics;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
@@ -43,28 +43,28 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::records::Record;
-use range::ScanRange;
+use range::TopicScanRange;
 use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
-use spool::Spool;
-use statement::error_message;
+use spool::TopicSpool;
+use statement::sqlite_message;
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use system_tables::EventSource;
+use system_tables::EventRowsFn;
 use system_vtab::SystemTableCache;
-use table::TopicTable;
+use table::TopicVirtualTable;
 use tokio::runtime::{Handle, Runtime};
-use topic_reader::{OffsetBounds, TopicReader};
-use writer::RecordWriter;
+use topic_reader::{PartitionOffsetRanges, TopicReader};
+use writer::InsertWriter;
 
 /// A topic as a module of SQLite.
-const TOPIC_MODULE: Module<TopicTable> = Module::update_module();
+const TOPIC_MODULE: Module<TopicVirtualTable> = Module::update_module();
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     // Consistent after every operation, even if a thread panicked.
@@ -72,124 +72,125 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Records that replace those of a topic, each with its partition.
-type RecordOverride = Arc<Vec<(i32, Record)>>;
+type TopicRecordsOverride = Arc<Vec<(i32, Record)>>;
 
 /// Where inserted records go.
 #[derive(Debug, Default)]
-enum Outbox {
+enum InsertTarget {
     /// Nothing was inserted yet.
     #[default]
     Empty,
     /// To the cluster, in transactions of their own.
-    Cluster(RecordWriter),
+    Cluster(InsertWriter),
     /// To the caller of the statement.
     Collected(Vec<ProducerRecord>),
 }
 
+/// The state of the running statement.
 #[derive(Debug, Default)]
 struct StatementState {
     /// Where the partitions of each topic begin and end for the query.
-    ends: BTreeMap<String, OffsetBounds>,
-    spools: BTreeMap<String, Arc<Mutex<Spool>>>,
+    offset_bounds: BTreeMap<String, PartitionOffsetRanges>,
+    spools: BTreeMap<String, Arc<Mutex<TopicSpool>>>,
     /// Topics of which a query sees these records alone.
-    overrides: BTreeMap<String, RecordOverride>,
-    outbox: Outbox,
+    overrides: BTreeMap<String, TopicRecordsOverride>,
+    insert_target: InsertTarget,
     /// Records that were inserted so far.
     inserted: u64,
 }
 
-/// What the tables of a session have in common.
+/// The state that the tables and functions of a session share.
 #[derive(Debug)]
-struct SessionShared {
-    access: ConnectionConfig,
+struct SqlContext {
+    config: ConnectionConfig,
     runtime: Handle,
-    decoder: Arc<Decoder>,
+    decoder: Arc<CellDecoder>,
     monitor: Arc<QueryMonitor>,
     reads_json: AtomicBool,
     now_ms: AtomicI64,
     state: Mutex<StatementState>,
 }
 
-impl SessionShared {
+impl SqlContext {
     /// The moment at which the query began, in milliseconds since 1970.
     fn now_ms(&self) -> i64 {
         self.now_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether the query looks into JSON.
+    /// Whether the query reads fields of JSON.
     fn reads_json(&self) -> bool {
         self.reads_json.load(Ordering::Relaxed)
     }
 
-    fn set_clock(&self) {
+    fn update_now(&self) {
         self.now_ms.store(wall_ms(), Ordering::Relaxed);
     }
 
     /// Prepares another statement.
     fn begin_statement(&self, sql: &str) {
-        self.set_clock();
+        self.update_now();
         let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
         let mut state = lock(&self.state);
         state.spools.clear();
-        state.outbox = Outbox::Empty;
+        state.insert_target = InsertTarget::Empty;
     }
 
-    fn set_ends(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
+    fn set_offset_bounds(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
         let mut state = lock(&self.state);
         for (partition, ends) in ends {
-            state.ends.entry(partition.topic.clone()).or_default().insert(partition, ends);
+            state.offset_bounds.entry(partition.topic.clone()).or_default().insert(partition, ends);
         }
     }
 
-    fn ends(&self, topic: &str) -> OffsetBounds {
-        lock(&self.state).ends.get(topic).cloned().unwrap_or_default()
+    fn offset_bounds(&self, topic: &str) -> PartitionOffsetRanges {
+        lock(&self.state).offset_bounds.get(topic).cloned().unwrap_or_default()
     }
 
     /// About how many records a topic has.
     fn row_estimate(&self, topic: &str) -> i64 {
-        self.ends(topic).values().map(|(first, end)| end - first).sum()
+        self.offset_bounds(topic).values().map(|(first, end)| end - first).sum()
     }
 
-    fn record_override(&self, topic: &str) -> Option<RecordOverride> {
+    fn record_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
         lock(&self.state).overrides.get(topic).cloned()
     }
 
     /// Starts to read a topic within a range.
-    fn open_reader(&self, topic: &str, range: &ScanRange) -> TopicReader {
-        TopicReader::open(&self.runtime, self.access.clone(), &self.ends(topic), range, &self.monitor)
+    fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicReader {
+        TopicReader::open(&self.runtime, self.config.clone(), &self.offset_bounds(topic), range, &self.monitor)
     }
 
     /// The full topic, stored to be read repeatedly.
-    fn spool(&self, topic: &str) -> Result<Arc<Mutex<Spool>>, String> {
+    fn spool_topic(&self, topic: &str) -> Result<Arc<Mutex<TopicSpool>>, String> {
         if let Some(spool) = lock(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = Spool::fill(self.open_reader(topic, &ScanRange::default()), self)?;
+        let spool = TopicSpool::from_reader(self.open_reader(topic, &TopicScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
         lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
     }
 
-    /// Takes a record that was inserted.
-    fn write(&self, mut record: ProducerRecord) -> Result<(), String> {
-        if self.access.is_read_only {
+    /// Queues an inserted record for writing.
+    fn insert_record(&self, mut record: ProducerRecord) -> Result<(), String> {
+        if self.config.is_read_only {
             return Err("the cluster is read-only: its entry in clusters.toml has read-only = true".to_owned());
         }
-        let partitions = i32::try_from(self.ends(&record.topic).len()).unwrap_or(i32::MAX);
+        let partitions = i32::try_from(self.offset_bounds(&record.topic).len()).unwrap_or(i32::MAX);
         let mut state = lock(&self.state);
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
-        if matches!(state.outbox, Outbox::Empty) {
-            state.outbox = Outbox::Cluster(RecordWriter::open(&self.runtime, self.access.clone()));
+        if matches!(state.insert_target, InsertTarget::Empty) {
+            state.insert_target = InsertTarget::Cluster(InsertWriter::open(&self.runtime, self.config.clone()));
         }
-        let is_taken = match &mut state.outbox {
-            Outbox::Cluster(writer) => writer.write(record),
-            Outbox::Collected(records) => {
+        let is_taken = match &mut state.insert_target {
+            InsertTarget::Cluster(writer) => writer.write(record),
+            InsertTarget::Collected(records) => {
                 records.push(record);
                 true
             }
-            Outbox::Empty => true,
+            InsertTarget::Empty => true,
         };
         drop(state);
         // A writer that has failed returns the reason.
@@ -198,9 +199,9 @@ impl SessionShared {
 
     /// Waits until all inserted records are committed, and returns how many there were.
     fn commit_writes(&self) -> Result<Option<u64>, String> {
-        match std::mem::take(&mut lock(&self.state).outbox) {
-            Outbox::Empty | Outbox::Collected(_) => Ok(None),
-            Outbox::Cluster(writer) => writer.finish(&self.runtime).map(Some),
+        match std::mem::take(&mut lock(&self.state).insert_target) {
+            InsertTarget::Empty | InsertTarget::Collected(_) => Ok(None),
+            InsertTarget::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
     }
 }
@@ -232,7 +233,7 @@ pub trait RowSink {
 /// Why a query failed.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    /// The query, a file or the cluster; in words.
+    /// A message about the query, a file or the cluster.
     #[error("{0}")]
     Query(String),
     /// No broker returns the topics, for this reason.
@@ -251,7 +252,7 @@ impl From<String> for QueryError {
 
 impl From<rusqlite::Error> for QueryError {
     fn from(error: rusqlite::Error) -> QueryError {
-        let message = error_message(&error);
+        let message = sqlite_message(&error);
         QueryError::Query(if message.contains("malformed JSON") {
             format!(
                 "{message}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
@@ -264,11 +265,11 @@ impl From<rusqlite::Error> for QueryError {
 
 /// A database with the topics of a cluster.
 pub struct SqlSession {
-    catalogue: Catalogue,
+    catalog: TableCatalog,
     db: Connection,
-    shared: Arc<SessionShared>,
+    shared: Arc<SqlContext>,
     system_tables: Arc<SystemTableCache>,
-    // The last to go: the others have tasks on it.
+    // Dropped last: the other fields have tasks on it.
     _runtime: Runtime,
 }
 
@@ -278,18 +279,18 @@ impl SqlSession {
     /// # Errors
     /// If the file is no database, or cannot be opened.
     pub fn open(
-        access: ConnectionConfig,
+        config: ConnectionConfig,
         file: Option<&Path>,
-        decoder: Arc<Decoder>,
+        decoder: Arc<CellDecoder>,
         monitor: Arc<QueryMonitor>,
     ) -> Result<SqlSession, String> {
         let failed = |error: io::Error| error.to_string();
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(failed)?;
-        let remote = TcpTransport::open(access.clone()).map_err(failed)?;
-        let system_tables = Arc::new(SystemTableCache::new(access.clone()));
-        let shared = Arc::new(SessionShared {
-            access,
+        let transport = TcpTransport::open(config.clone()).map_err(failed)?;
+        let system_tables = Arc::new(SystemTableCache::new(config.clone()));
+        let shared = Arc::new(SqlContext {
+            config,
             runtime: runtime.handle().clone(),
             decoder,
             monitor,
@@ -312,11 +313,11 @@ impl SqlSession {
             Ok(db)
         };
         let db = open().map_err(|error: rusqlite::Error| match file {
-            Some(file) => format!("{}: {}", file.display(), error_message(&error)),
-            None => error_message(&error),
+            Some(file) => format!("{}: {}", file.display(), sqlite_message(&error)),
+            None => sqlite_message(&error),
         })?;
         Ok(SqlSession {
-            catalogue: Catalogue::new(remote, Arc::clone(&shared)),
+            catalog: TableCatalog::new(transport, Arc::clone(&shared)),
             db,
             shared,
             system_tables,
@@ -325,7 +326,7 @@ impl SqlSession {
     }
 
     /// Sets the source of the table `kafkarium_facts`.
-    pub fn set_event_source(&mut self, event_source: EventSource) {
+    pub fn set_event_source(&mut self, event_source: EventRowsFn) {
         self.system_tables.set_event_source(event_source);
     }
 
@@ -334,7 +335,7 @@ impl SqlSession {
     /// # Errors
     /// Why the first one that failed did.
     pub fn run(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
-        self.run_checked(sql, rows, |_| true)
+        self.run_if_allowed(sql, rows, |_| true)
     }
 
     /// The same, but it refuses statements that change something.
@@ -342,10 +343,10 @@ impl SqlSession {
     /// # Errors
     /// Why the first one that failed did.
     pub(crate) fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
-        self.run_checked(sql, rows, |statement| statement.readonly())
+        self.run_if_allowed(sql, rows, |statement| statement.readonly())
     }
 
-    fn run_checked(
+    fn run_if_allowed(
         &mut self,
         sql: &str,
         rows: &mut dyn RowSink,
@@ -354,19 +355,19 @@ impl SqlSession {
         let mut batch = Batch::new(&self.db, sql);
         while !self.shared.monitor.is_partial() {
             self.system_tables.clear();
-            let Some(statement) = prepare(&mut batch, &self.db, sql, &mut self.catalogue)? else { break };
+            let Some(statement) = prepare(&mut batch, &self.db, sql, &mut self.catalog)? else { break };
             if !may_run(&statement) {
                 return Err(QueryError::Query(
                     "this query is read-only: `kafkarium sql` writes to topics and tables".to_owned(),
                 ));
             }
             self.shared.begin_statement(sql);
-            self.catalogue.refresh_offsets().map_err(QueryError::Query)?;
+            self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
             let mut materialized =
-                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalogue.tables(), &text)?;
+                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalog.tables(), &text)?;
             let result = execute(statement, rows);
-            materialized.restore(&self.db)?;
+            materialized.drop_tables(&self.db)?;
             if result.is_err() {
                 // Uncommitted records must not be committed later.
                 self.shared.begin_statement(sql);
@@ -385,12 +386,12 @@ fn prepare<'db>(
     batch: &mut Batch<'db, '_>,
     db: &'db Connection,
     sql: &str,
-    catalogue: &mut Catalogue,
+    catalog: &mut TableCatalog,
 ) -> Result<Option<Statement<'db>>, QueryError> {
     loop {
         match batch.next() {
             Ok(statement) => return Ok(statement),
-            Err(error) => catalogue.add_missing_table(db, sql, &error)?,
+            Err(error) => catalog.add_missing_table(db, sql, &error)?,
         }
     }
 }

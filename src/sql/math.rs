@@ -7,14 +7,14 @@ use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::{Connection, Result};
 
-type Unary = (&'static str, fn(f64) -> f64);
-type Binary = (&'static str, fn(f64, f64) -> f64);
+type UnaryMathFn = (&'static str, fn(f64) -> f64);
+type BinaryMathFn = (&'static str, fn(f64, f64) -> f64);
 
 /// These return an integer unchanged.
-const ROUNDING: [Unary; 4] =
+const ROUNDING: [UnaryMathFn; 4] =
     [("ceil", f64::ceil), ("ceiling", f64::ceil), ("floor", f64::floor), ("trunc", f64::trunc)];
 
-const UNARY: [Unary; 20] = [
+const UNARY: [UnaryMathFn; 20] = [
     ("acos", f64::acos),
     ("acosh", f64::acosh),
     ("asin", f64::asin),
@@ -25,10 +25,10 @@ const UNARY: [Unary; 20] = [
     ("cosh", f64::cosh),
     ("degrees", f64::to_degrees),
     ("exp", f64::exp),
-    ("ln", |x| positive(x).ln()),
-    ("log", |x| positive(x).log10()),
-    ("log10", |x| positive(x).log10()),
-    ("log2", |x| positive(x).log2()),
+    ("ln", |x| positive_or_nan(x).ln()),
+    ("log", |x| positive_or_nan(x).log10()),
+    ("log10", |x| positive_or_nan(x).log10()),
+    ("log2", |x| positive_or_nan(x).log2()),
     ("radians", f64::to_radians),
     ("sin", f64::sin),
     ("sinh", f64::sinh),
@@ -37,16 +37,16 @@ const UNARY: [Unary; 20] = [
     ("tanh", f64::tanh),
 ];
 
-const BINARY: [Binary; 5] = [
+const BINARY: [BinaryMathFn; 5] = [
     ("atan2", f64::atan2),
-    ("log", |base, x| positive(x).ln() / positive(base.ln())),
+    ("log", |base, x| positive_or_nan(x).ln() / positive_or_nan(base.ln())),
     ("mod", |x, y| x % y),
     ("pow", f64::powf),
     ("power", f64::powf),
 ];
 
 /// A number above zero, or NaN, which SQLite returns as null.
-fn positive(number: f64) -> f64 {
+fn positive_or_nan(number: f64) -> f64 {
     if number > 0.0 { number } else { f64::NAN }
 }
 

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 #[derive(Debug, Default)]
 pub struct QueryMonitor {
     /// Records handed to SQLite.
-    read: AtomicU64,
+    records_read: AtomicU64,
     /// Offsets that are done, and all that are to be read.
-    done: AtomicU64,
-    total: AtomicU64,
+    done_offsets: AtomicU64,
+    total_offsets: AtomicU64,
     /// Values that were checked, and those of them that are no JSON.
     values: AtomicU64,
     not_json: AtomicU64,
@@ -22,14 +22,14 @@ pub struct QueryMonitor {
     is_partial: AtomicBool,
 }
 
-/// How far a query has come.
+/// The progress of a query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueryProgress {
     /// Records that were read.
     pub read: u64,
-    /// Offsets that were gone through.
+    /// The number of offsets that were scanned.
     pub done: u64,
-    /// Offsets that are to be gone through, as far as is known.
+    /// The number of offsets to scan, as far as it is known.
     pub total: u64,
 }
 
@@ -46,10 +46,14 @@ impl QueryMonitor {
         QueryMonitor { is_cancelled, ..QueryMonitor::default() }
     }
 
-    /// How far it has come.
+    /// The current progress.
     pub fn progress(&self) -> QueryProgress {
-        let of = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        QueryProgress { read: of(&self.read), done: of(&self.done), total: of(&self.total) }
+        let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
+        QueryProgress {
+            read: load(&self.records_read),
+            done: load(&self.done_offsets),
+            total: load(&self.total_offsets),
+        }
     }
 
     /// How many values were checked for JSON, and how many of those are none.
@@ -58,7 +62,7 @@ impl QueryMonitor {
     }
 
     /// Whether there were values that only a schema registry can decode.
-    pub fn needs_schemas(&self) -> bool {
+    pub fn needs_registry(&self) -> bool {
         self.with_schema.load(Ordering::Relaxed) > 0
     }
 
@@ -68,15 +72,15 @@ impl QueryMonitor {
     }
 
     pub(super) fn count_record(&self) {
-        self.read.fetch_add(1, Ordering::Relaxed);
+        self.records_read.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn add_total_offsets(&self, offsets: u64) {
-        self.total.fetch_add(offsets, Ordering::Relaxed);
+        self.total_offsets.fetch_add(offsets, Ordering::Relaxed);
     }
 
     pub(super) fn add_done_offsets(&self, offsets: u64) {
-        self.done.fetch_add(offsets, Ordering::Relaxed);
+        self.done_offsets.fetch_add(offsets, Ordering::Relaxed);
     }
 
     pub(super) fn count_value(&self, is_json: bool) {

@@ -9,26 +9,26 @@ use rusqlite::types::ValueRef;
 use rusqlite::vtab::IndexConstraintOp;
 use std::collections::BTreeSet;
 
-/// A column that a reader can be limited by, by its place in the table.
+/// The indexes of the columns that can narrow a scan.
 const PARTITION: i32 = 0;
 const OFFSET: i32 = 1;
 const TIMESTAMP: i32 = 2;
 
 /// A half-open interval of integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Interval {
+pub struct IntRange {
     /// The first.
     pub from: i64,
     /// The first that is too large.
     pub to: i64,
 }
 
-impl Interval {
-    const ALL: Interval = Interval { from: i64::MIN, to: i64::MAX };
-    const NONE: Interval = Interval { from: 0, to: 0 };
+impl IntRange {
+    const ALL: IntRange = IntRange { from: i64::MIN, to: i64::MAX };
+    const NONE: IntRange = IntRange { from: 0, to: 0 };
 
-    fn intersect(&mut self, other: Interval) {
-        *self = Interval { from: self.from.max(other.from), to: self.to.min(other.to) };
+    fn intersect(&mut self, other: IntRange) {
+        *self = IntRange { from: self.from.max(other.from), to: self.to.min(other.to) };
     }
 
     /// Whether a number is among them.
@@ -39,18 +39,18 @@ impl Interval {
 
 /// The partitions, offsets and time of a topic that a query reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ScanRange {
-    pub partitions: Interval,
+pub struct TopicScanRange {
+    pub partitions: IntRange,
     /// Only these of them.
     pub partition_set: Option<BTreeSet<i64>>,
-    pub offsets: Interval,
+    pub offsets: IntRange,
     /// Records from this time on, in milliseconds since 1970.
     pub since_ms: i64,
 }
 
-impl Default for ScanRange {
-    fn default() -> ScanRange {
-        ScanRange { partitions: Interval::ALL, partition_set: None, offsets: Interval::ALL, since_ms: 0 }
+impl Default for TopicScanRange {
+    fn default() -> TopicScanRange {
+        TopicScanRange { partitions: IntRange::ALL, partition_set: None, offsets: IntRange::ALL, since_ms: 0 }
     }
 }
 
@@ -74,27 +74,27 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
 }
 
 /// The integers that compare like this with a number.
-fn real_interval(operator: char, number: f64) -> Interval {
+fn real_interval(operator: char, number: f64) -> IntRange {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
     comparison_interval(operator, floor, ceil)
 }
 
 /// The same for a number between `floor` and `ceil`, which are equal for an integer.
-fn comparison_interval(operator: char, floor: i64, ceil: i64) -> Interval {
+fn comparison_interval(operator: char, floor: i64, ceil: i64) -> IntRange {
     let after = floor.saturating_add(1);
     match operator {
-        '>' => Interval { from: after, to: i64::MAX },
-        ']' => Interval { from: ceil, to: i64::MAX },
-        '<' => Interval { from: i64::MIN, to: ceil },
-        '[' => Interval { from: i64::MIN, to: after },
-        _ if floor == ceil => Interval { from: floor, to: after },
-        _ => Interval::NONE,
+        '>' => IntRange { from: after, to: i64::MAX },
+        ']' => IntRange { from: ceil, to: i64::MAX },
+        '<' => IntRange { from: i64::MIN, to: ceil },
+        '[' => IntRange { from: i64::MIN, to: after },
+        _ if floor == ceil => IntRange { from: floor, to: after },
+        _ => IntRange::NONE,
     }
 }
 
-impl ScanRange {
-    /// Leaves out what does not meet a condition.
+impl TopicScanRange {
+    /// Narrows the range by a constraint.
     ///
     /// # Errors
     /// If a time is compared with text that is no number: that would be true or false for every record.
@@ -105,7 +105,7 @@ impl ScanRange {
     ) -> Result<(), String> {
         let numbers = match value {
             // No value compares with null.
-            ValueRef::Null => Interval::NONE,
+            ValueRef::Null => IntRange::NONE,
             ValueRef::Integer(number) => comparison_interval(operator, number, number),
             ValueRef::Real(number) => real_interval(operator, number),
             ValueRef::Text(text) => {
@@ -126,15 +126,15 @@ impl ScanRange {
         match column {
             'p' => self.partitions.intersect(numbers),
             'o' => self.offsets.intersect(numbers),
-            _ if numbers == Interval::NONE => self.offsets = Interval::NONE,
+            _ if numbers == IntRange::NONE => self.offsets = IntRange::NONE,
             _ => self.since_ms = self.since_ms.max(numbers.from),
         }
         Ok(())
     }
 
-    /// Leaves out what is none of several values.
+    /// Narrows the range by an `IN` constraint.
     pub(crate) fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
-        let ends = Interval {
+        let ends = IntRange {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),
         };
@@ -163,8 +163,8 @@ impl ScanRange {
 mod tests {
     use super::*;
 
-    fn limited(conditions: &[([char; 2], ValueRef<'_>)]) -> ScanRange {
-        let mut range = ScanRange::default();
+    fn constrained_range(conditions: &[([char; 2], ValueRef<'_>)]) -> TopicScanRange {
+        let mut range = TopicScanRange::default();
         for (code, value) in conditions {
             range.apply_constraint(*code, *value).expect("a number");
         }
@@ -172,31 +172,35 @@ mod tests {
     }
 
     #[test]
-    fn conditions_leave_what_meets_them() {
+    fn a_range_keeps_everything_that_matches_its_constraints() {
         let number = ValueRef::Integer;
-        let range = limited(&[(['o', '>'], number(5)), (['o', '['], number(9)), (['p', '='], number(2))]);
-        assert_eq!(range.offsets, Interval { from: 6, to: 10 });
+        let range = constrained_range(&[(['o', '>'], number(5)), (['o', '['], number(9)), (['p', '='], number(2))]);
+        assert_eq!(range.offsets, IntRange { from: 6, to: 10 });
         assert_eq!([1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false]);
-        let range = limited(&[(['t', ']'], number(100)), (['t', '<'], number(200)), (['o', '>'], ValueRef::Real(2.5))]);
+        let range = constrained_range(&[
+            (['t', ']'], number(100)),
+            (['t', '<'], number(200)),
+            (['o', '>'], ValueRef::Real(2.5)),
+        ]);
         assert_eq!((range.since_ms, range.offsets.from), (100, 3));
-        assert_eq!(limited(&[(['o', '='], ValueRef::Real(2.5))]).offsets, Interval::NONE);
-        assert_eq!(limited(&[(['t', '>'], ValueRef::Null)]).offsets, Interval::NONE);
-        assert_eq!(limited(&[(['o', '<'], ValueRef::Text(b"7"))]).offsets.to, 7);
+        assert_eq!(constrained_range(&[(['o', '='], ValueRef::Real(2.5))]).offsets, IntRange::NONE);
+        assert_eq!(constrained_range(&[(['t', '>'], ValueRef::Null)]).offsets, IntRange::NONE);
+        assert_eq!(constrained_range(&[(['o', '<'], ValueRef::Text(b"7"))]).offsets.to, 7);
     }
 
     #[test]
-    fn one_of_several_is_enough() {
-        let mut range = ScanRange::default();
+    fn an_in_constraint_keeps_each_of_its_values() {
+        let mut range = TopicScanRange::default();
         range.apply_in_constraint('p', &[3, 1]);
         range.apply_in_constraint('o', &[40, 7]);
         assert_eq!([0, 1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false, true]);
-        assert_eq!(range.offsets, Interval { from: 7, to: 41 });
+        assert_eq!(range.offsets, IntRange { from: 7, to: 41 });
     }
 
     #[test]
     fn a_time_is_a_number() {
         let refused =
-            ScanRange::default().apply_constraint(['t', '>'], ValueRef::Text(b"2026-01-31")).expect_err("text");
+            TopicScanRange::default().apply_constraint(['t', '>'], ValueRef::Text(b"2026-01-31")).expect_err("text");
         assert!(refused.contains("unixepoch("), "{refused}");
     }
 }

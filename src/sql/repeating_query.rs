@@ -4,10 +4,10 @@
 //! is not read all the time. An error is shown with the last result, and the query repeats.
 
 use super::cell::{format_cell, to_number};
-use super::decoding::Decoder;
-use super::system_tables::EventSource;
+use super::decoding::CellDecoder;
+use super::system_tables::EventRowsFn;
 use super::{QueryError, QueryMonitor, QueryProgress, RowSink, SqlSession, ValueRef, lock};
-use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
+use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
 use kafkarium_workload::Workload;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -24,44 +24,45 @@ const CELL_MAX: usize = 2_000;
 const PAUSE_FACTOR: u32 = 4;
 
 #[derive(Debug, Default)]
-struct QueryResults {
+struct RepeatingQueryState {
     result: Option<Arc<SqlResult>>,
     result_count: u64,
     /// The progress when the current run started; `None`: it pauses.
-    started_at: Option<QueryProgress>,
+    progress_at_start: Option<QueryProgress>,
 }
 
 #[derive(Debug)]
-struct QueryShared {
+struct RepeatingQueryShared {
     monitor: Arc<QueryMonitor>,
     is_cancelled: Arc<AtomicBool>,
-    results: Mutex<QueryResults>,
+    results: Mutex<RepeatingQueryState>,
     wakeup: Condvar,
 }
 
 /// A read-only query that a thread repeats until this handle is dropped.
 #[derive(Debug)]
 pub struct RepeatingQuery {
-    shared: Arc<QueryShared>,
+    shared: Arc<RepeatingQueryShared>,
 }
 
 impl RepeatingQuery {
-    /// Runs the query, and again after `rest` or later. Known schemas decode the records, and `event_source` returns
+    /// Runs the query, and again after `interval` or later. Known schemas decode the records, and `event_source` returns
     /// the events.
-    pub fn start(workload: &Workload, sql: &str, rest: Duration, event_source: EventSource) -> RepeatingQuery {
-        let (access, schemas) = (workload.access(CLIENT_ID), workload.schemas());
+    pub fn start(workload: &Workload, sql: &str, interval: Duration, event_source: EventRowsFn) -> RepeatingQuery {
+        let (config, schemas) = (workload.connection_config(CLIENT_ID), workload.schemas());
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(QueryMonitor::new(Arc::clone(&is_cancelled)));
-        let shared = Arc::new(QueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
-        let (of_thread, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), Arc::new(Decoder::new(schemas)));
+        let shared =
+            Arc::new(RepeatingQueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
+        let (thread_shared, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), Arc::new(CellDecoder::new(schemas)));
         let run = move || {
-            let opened = SqlSession::open(access, None, decoding, Arc::clone(&of_thread.monitor));
+            let opened = SqlSession::open(config, None, decoding, Arc::clone(&thread_shared.monitor));
             match opened {
                 Ok(mut session) => {
                     session.set_event_source(event_source);
-                    of_thread.run(&mut session, &sql, rest);
+                    thread_shared.run(&mut session, &sql, interval);
                 }
-                Err(problem) => of_thread.publish(SqlResult { problem, ..SqlResult::default() }),
+                Err(problem) => thread_shared.publish(SqlResult { problem, ..SqlResult::default() }),
             }
         };
         let thread = thread::Builder::new().name("sql".to_owned()).spawn(run);
@@ -72,13 +73,13 @@ impl RepeatingQuery {
     }
 
     /// The last result, and the progress of the current run.
-    pub fn state(&self) -> SqlState {
+    pub fn state(&self) -> SqlQueryState {
         let results = lock(&self.shared.results);
-        let percent = results.started_at.map(|before| {
+        let percent = results.progress_at_start.map(|before| {
             let now = self.shared.monitor.progress();
             QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }.percent()
         });
-        SqlState { result: results.result.clone(), result_count: results.result_count, percent }
+        SqlQueryState { result: results.result.clone(), result_count: results.result_count, percent }
     }
 }
 
@@ -91,12 +92,12 @@ impl Drop for RepeatingQuery {
     }
 }
 
-impl QueryShared {
-    fn run(&self, session: &mut SqlSession, sql: &str, rest: Duration) {
+impl RepeatingQueryShared {
+    fn run(&self, session: &mut SqlSession, sql: &str, interval: Duration) {
         while !self.is_cancelled() {
             let started = Instant::now();
             let not_json = self.monitor.json_counts().1;
-            lock(&self.results).started_at = Some(self.monitor.progress());
+            lock(&self.results).progress_at_start = Some(self.monitor.progress());
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
                 // It has enough rows.
@@ -112,7 +113,7 @@ impl QueryShared {
                 result = SqlResult { problem, ..last.unwrap_or_default() };
             }
             self.publish(result);
-            self.pause(rest.max(started.elapsed() * PAUSE_FACTOR));
+            self.pause(interval.max(started.elapsed() * PAUSE_FACTOR));
         }
     }
 
@@ -122,7 +123,7 @@ impl QueryShared {
 
     fn publish(&self, result: SqlResult) {
         let mut results = lock(&self.results);
-        (results.result, results.started_at) = (Some(Arc::new(result)), None);
+        (results.result, results.progress_at_start) = (Some(Arc::new(result)), None);
         results.result_count += 1;
     }
 

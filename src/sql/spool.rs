@@ -3,8 +3,8 @@
 //!
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 
-use super::SessionShared;
-use super::decoding::{RecordPart, RecordRow};
+use super::SqlContext;
+use super::decoding::{KeyOrValue, RecordRow};
 use super::topic_reader::TopicReader;
 use bytes::Bytes;
 use rusqlite::types::Value;
@@ -15,14 +15,14 @@ const PAGE_ROWS: usize = 500;
 
 /// A topic's records in a temporary database, for joins that read them repeatedly.
 #[derive(Debug)]
-pub(super) struct Spool {
+pub(super) struct TopicSpool {
     db: Connection,
     has_index: bool,
 }
 
 /// The position of a reader.
 #[derive(Debug)]
-pub(super) struct SpoolPosition {
+pub(super) struct SpoolCursor {
     /// Only records with this key.
     pub key: Option<Value>,
     /// The last row that was read.
@@ -33,41 +33,41 @@ fn temp_file_error(error: rusqlite::Error) -> String {
     format!("a temporary file: {error}")
 }
 
-impl Spool {
-    /// Keeps everything that a feed has.
+impl TopicSpool {
+    /// Stores all records of a reader.
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn fill(mut reader: TopicReader, shared: &SessionShared) -> Result<Spool, String> {
+    pub fn from_reader(mut reader: TopicReader, shared: &SqlContext) -> Result<TopicSpool, String> {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
             create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers); begin";
         db.execute_batch(make).map_err(temp_file_error)?;
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
-        while let Some((partition, records)) = reader.next()? {
+        while let Some((partition, records)) = reader.next_records()? {
             let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
                 let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
-                let key = shared.decoder.decode(RecordPart::Key, raw_key);
+                let key = shared.decoder.decode(KeyOrValue::Key, raw_key);
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let row = params![key, partition, record.offset, record.timestamp, raw_key, raw_value, headers];
                 statement.execute(row).map_err(temp_file_error)?;
             }
         }
         db.execute_batch("commit").map_err(temp_file_error)?;
-        Ok(Spool { db, has_index: false })
+        Ok(TopicSpool { db, has_index: false })
     }
 
-    /// The next rows behind a place, which moves on.
+    /// Returns the next rows after a cursor, and advances it.
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub(crate) fn next_page(&mut self, position: &mut SpoolPosition) -> Result<Vec<RecordRow>, String> {
+    pub(crate) fn next_page(&mut self, position: &mut SpoolCursor) -> Result<Vec<RecordRow>, String> {
         self.read_page(position).map_err(temp_file_error)
     }
 
-    fn read_page(&mut self, position: &mut SpoolPosition) -> rusqlite::Result<Vec<RecordRow>> {
+    fn read_page(&mut self, position: &mut SpoolCursor) -> rusqlite::Result<Vec<RecordRow>> {
         if position.key.is_some() && !self.has_index {
             self.db.execute_batch("create index by_key on record (key)")?;
             self.has_index = true;

@@ -4,7 +4,7 @@ use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
 
 /// SQLite's own message for an error.
-pub(super) fn error_message(error: &Error) -> String {
+pub(super) fn sqlite_message(error: &Error) -> String {
     match error {
         Error::SqliteFailure(_, Some(message)) => message.clone(),
         Error::SqlInputError { msg, .. } => msg.clone(),
@@ -18,20 +18,21 @@ pub(super) fn quote_identifier(name: &str) -> String {
 }
 
 /// A step of a plan.
-pub(super) struct PlanStep {
+pub(super) struct QueryPlanStep {
     pub id: i64,
     pub parent: i64,
     pub detail: String,
 }
 
 /// The steps of `explain query plan`.
-pub(super) fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<PlanStep>> {
+pub(super) fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<QueryPlanStep>> {
     let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
-    let step = |row: &rusqlite::Row<'_>| Ok(PlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? });
+    let step =
+        |row: &rusqlite::Row<'_>| Ok(QueryPlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? });
     plan.query_map([], step)?.collect()
 }
 
-/// The pieces of a statement: words, names in quotes, texts and signs, without comments.
+/// The tokens of a statement: words, quoted names, strings and operators, without comments.
 pub(super) fn tokenize(sql: &str) -> Vec<&str> {
     let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
     let (mut tokens, mut rest) = (Vec::new(), sql.trim_start());

@@ -10,14 +10,14 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// Returns the events of the cluster with this id, an object each; or why not.
-pub type EventSource = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
+pub type EventRowsFn = Arc<dyn Fn(Option<&str>) -> Result<Vec<Value>, String> + Send + Sync>;
 
 /// Where rows come from.
-pub(super) struct RowSources<'a> {
+pub(super) struct SystemTableSources<'a> {
     /// The cluster.
     pub transport: &'a mut dyn Transport,
     /// The source of its events.
-    pub events: &'a EventSource,
+    pub events: &'a EventRowsFn,
 }
 
 /// A table: its name, its columns as the responses name them, and its source.
@@ -27,7 +27,7 @@ pub(super) struct SystemTable {
     /// The column by which a request can be filtered.
     pub filter_column: Option<&'static str>,
     /// Returns all rows, or at least those with this value in [`filter_column`](SystemTable::filter_column).
-    pub fetch_rows: fn(&mut RowSources<'_>, Option<&str>) -> Result<Vec<Value>, String>,
+    pub fetch_rows: fn(&mut SystemTableSources<'_>, Option<&str>) -> Result<Vec<Value>, String>,
 }
 
 pub(super) const TABLES: [SystemTable; 5] = [
@@ -108,7 +108,7 @@ fn query_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Va
     }
 }
 
-/// The rows with what they have in common.
+/// Adds the common fields to each row.
 fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
     let join = |row: &Value| {
         let (mut row, common) = (row.clone(), common.clone());
@@ -124,28 +124,29 @@ fn topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
     query_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
 }
 
-/// The names of everything that has one.
+/// The values of a field in all rows that have it.
 fn field_values(rows: &[Value], field: &str) -> Vec<String> {
     rows.iter().filter_map(|row| row[field].as_str().map(str::to_owned)).collect()
 }
 
-/// The names of all, or the one that is wanted if it is among them.
-fn filter_names(all: Vec<String>, only: Option<&str>) -> Vec<String> {
-    all.into_iter().filter(|name| only.is_none_or(|only| only == name)).collect()
+/// All names, or only the one in the filter if it is among them.
+fn filter_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
+    all.into_iter().filter(|name| filter.is_none_or(|filter| filter == name)).collect()
 }
 
-fn partition_rows(transport: &mut dyn Transport, only: Option<&str>) -> Result<Vec<Value>, String> {
+fn partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in filter_names(field_values(&topic_rows(transport)?, "name"), only) {
+    for name in filter_names(field_values(&topic_rows(transport)?, "name"), filter) {
         let topic = query_json(&Command::Topic(TopicCommand::Describe { name: name.clone() }), transport)?;
         rows.extend(with_common_fields(&topic["partitions"], &json!({ "topic": name })));
     }
     Ok(rows)
 }
 
-fn group_rows(transport: &mut dyn Transport, only: Option<&str>) -> Result<Vec<Value>, String> {
+fn group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in filter_names(field_values(&query_rows(&Command::Group(GroupCommand::List), transport)?, "group"), only)
+    for name in
+        filter_names(field_values(&query_rows(&Command::Group(GroupCommand::List), transport)?, "group"), filter)
     {
         let group = query_json(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;
         let common = json!({"name": name, "state": group["state"], "protocol_type": group["protocol_type"]});
@@ -158,20 +159,20 @@ fn group_rows(transport: &mut dyn Transport, only: Option<&str>) -> Result<Vec<V
     Ok(rows)
 }
 
-fn event_rows(sources: &mut RowSources<'_>) -> Result<Vec<Value>, String> {
+fn event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, String> {
     let cluster = kafkarium_admin::topic_copy::describe_cluster(sources.transport)?;
     (sources.events)(cluster.id.as_deref())
 }
 
-fn setting_rows(transport: &mut dyn Transport, only: Option<&str>) -> Result<Vec<Value>, String> {
+fn setting_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let describe = |entity| Command::Config(ConfigCommand::Describe { entity, all: true });
     let mut rows = Vec::new();
-    let brokers = kafkarium_admin::topic_copy::brokers(transport)?;
-    for broker in brokers.into_iter().filter(|broker| only.is_none_or(|only| only == broker.to_string())) {
+    let brokers = kafkarium_admin::topic_copy::broker_ids(transport)?;
+    for broker in brokers.into_iter().filter(|broker| filter.is_none_or(|filter| filter == broker.to_string())) {
         let found = query_json(&describe(ConfigEntity::Broker(broker)), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "broker", "entity": broker.to_string()})));
     }
-    for name in filter_names(field_values(&topic_rows(transport)?, "name"), only) {
+    for name in filter_names(field_values(&topic_rows(transport)?, "name"), filter) {
         let found = query_json(&describe(ConfigEntity::Topic(name.clone())), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
     }

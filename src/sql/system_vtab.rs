@@ -5,7 +5,7 @@
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::lock;
-use super::system_tables::{EventSource, RowSources, SystemTable, TABLES};
+use super::system_tables::{EventRowsFn, SystemTable, SystemTableSources, TABLES};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::types::{Null, Value as Cell};
@@ -21,7 +21,7 @@ use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
 
-const MODULE: Module<SystemVtab> = Module::read_only_module();
+const MODULE: Module<SystemVirtualTable> = Module::read_only_module();
 /// After this many single requests, one request for all is cheaper.
 const SINGLE_REQUESTS_MAX: usize = 20;
 
@@ -30,10 +30,10 @@ type JsonRows = Arc<Vec<Value>>;
 
 /// Fetches the rows of system tables, and caches them for one statement.
 pub(super) struct SystemTableCache {
-    access: ConnectionConfig,
-    event_source: Mutex<EventSource>,
-    remote: Mutex<Option<TcpTransport>>,
-    /// By table and by the one that was wanted.
+    config: ConnectionConfig,
+    event_source: Mutex<EventRowsFn>,
+    connection: Mutex<Option<TcpTransport>>,
+    /// The cached rows, by table and filter value.
     responses: Mutex<BTreeMap<(&'static str, Option<String>), JsonRows>>,
 }
 
@@ -44,45 +44,49 @@ impl fmt::Debug for SystemTableCache {
 }
 
 impl SystemTableCache {
-    pub fn new(access: ConnectionConfig) -> SystemTableCache {
-        let event_source: EventSource =
+    pub fn new(config: ConnectionConfig) -> SystemTableCache {
+        let event_source: EventRowsFn =
             Arc::new(|_| Err("kafkarium_facts: no console has recorded this cluster".to_owned()));
         SystemTableCache {
-            access,
+            config,
             event_source: Mutex::new(event_source),
-            remote: Mutex::default(),
+            connection: Mutex::default(),
             responses: Mutex::default(),
         }
     }
 
     /// Sets the source of the cluster's events.
-    pub fn set_event_source(&self, event_source: EventSource) {
+    pub fn set_event_source(&self, event_source: EventRowsFn) {
         *lock(&self.event_source) = event_source;
     }
 
-    /// Forgets the responses, for another statement.
+    /// Clears the cached responses for the next statement.
     pub fn clear(&self) {
         lock(&self.responses).clear();
     }
 
-    fn fetch_rows(&self, table: &'static SystemTable, only: Option<String>) -> std::result::Result<JsonRows, String> {
+    fn fetch_rows(
+        &self,
+        table: &'static SystemTable,
+        filter_value: Option<String>,
+    ) -> std::result::Result<JsonRows, String> {
         let mut responses = lock(&self.responses);
         let has_many_requests = responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
-        let only = only.filter(|_| !has_many_requests);
-        let found = responses.get(&(table.name, None)).or_else(|| responses.get(&(table.name, only.clone())));
+        let filter_value = filter_value.filter(|_| !has_many_requests);
+        let found = responses.get(&(table.name, None)).or_else(|| responses.get(&(table.name, filter_value.clone())));
         if let Some(rows) = found {
             return Ok(Arc::clone(rows));
         }
-        let mut remote = lock(&self.remote);
-        if remote.is_none() {
-            *remote = Some(TcpTransport::open(self.access.clone()).map_err(|error| error.to_string())?);
+        let mut connection = lock(&self.connection);
+        if connection.is_none() {
+            *connection = Some(TcpTransport::open(self.config.clone()).map_err(|error| error.to_string())?);
         }
-        let transport = remote.as_mut().expect("just opened");
+        let transport = connection.as_mut().expect("just opened");
         let rows = Arc::new((table.fetch_rows)(
-            &mut RowSources { transport, events: &lock(&self.event_source) },
-            only.as_deref(),
+            &mut SystemTableSources { transport, events: &lock(&self.event_source) },
+            filter_value.as_deref(),
         )?);
-        responses.insert((table.name, only), Arc::clone(&rows));
+        responses.insert((table.name, filter_value), Arc::clone(&rows));
         Ok(rows)
     }
 }
@@ -100,7 +104,7 @@ pub(super) fn add_table(db: &Connection, name: &str) -> Result<()> {
 
 /// The virtual table of a system table.
 #[repr(C)]
-struct SystemVtab {
+struct SystemVirtualTable {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab,
     table: &'static SystemTable,
@@ -108,12 +112,12 @@ struct SystemVtab {
 }
 
 // SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
-unsafe impl Send for SystemVtab {}
+unsafe impl Send for SystemVirtualTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
-unsafe impl VTab for SystemVtab {
+unsafe impl VTab for SystemVirtualTable {
     type Aux = AssertUnwindSafe<Arc<SystemTableCache>>;
-    type Cursor<'a> = SystemCursor;
+    type Cursor<'a> = SystemTableCursor;
 
     fn connect(
         _db: &mut VTabConnection,
@@ -122,13 +126,13 @@ unsafe impl VTab for SystemVtab {
         _database: &str,
         name: &str,
         _arguments: &[&str],
-    ) -> Result<(Cow<'static, CStr>, SystemVtab)> {
+    ) -> Result<(Cow<'static, CStr>, SystemVirtualTable)> {
         let table = TABLES.iter().find(|table| table.name == name);
         let table = table.ok_or_else(|| Error::ModuleError(format!("no table has the name {name}")))?;
         let columns = table.columns.iter().map(|column| format!("\"{column}\"")).collect::<Vec<_>>().join(", ");
         let declaration = CString::new(format!("create table told ({columns})")).expect("no name has a zero in it");
         let cache = Arc::clone(cache.expect("the module is registered with it"));
-        Ok((Cow::Owned(declaration), SystemVtab { base: ffi::sqlite3_vtab::default(), table, cache }))
+        Ok((Cow::Owned(declaration), SystemVirtualTable { base: ffi::sqlite3_vtab::default(), table, cache }))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
@@ -146,19 +150,25 @@ unsafe impl VTab for SystemVtab {
         Ok(true)
     }
 
-    fn open(&self) -> Result<SystemCursor> {
+    fn open(&self) -> Result<SystemTableCursor> {
         let (table, cache) = (self.table, Arc::clone(&self.cache));
-        Ok(SystemCursor { base: ffi::sqlite3_vtab_cursor::default(), table, cache, rows: JsonRows::default(), at: 0 })
+        Ok(SystemTableCursor {
+            base: ffi::sqlite3_vtab_cursor::default(),
+            table,
+            cache,
+            rows: JsonRows::default(),
+            at: 0,
+        })
     }
 }
 
-impl CreateVTab for SystemVtab {
+impl CreateVTab for SystemVirtualTable {
     const KIND: VTabKind = VTabKind::Default;
 }
 
 /// A position in the rows.
 #[repr(C)]
-struct SystemCursor {
+struct SystemTableCursor {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab_cursor,
     table: &'static SystemTable,
@@ -182,17 +192,17 @@ fn json_to_cell(value: &Value) -> Cell {
 }
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
-unsafe impl VTabCursor for SystemCursor {
+unsafe impl VTabCursor for SystemTableCursor {
     fn filter(&mut self, _number: c_int, _codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         // What is no text is compared by SQLite, which tries the condition again.
-        let only = match values.is_empty() {
+        let filter_value = match values.is_empty() {
             true => None,
             false => values
                 .get::<Cell>(0)
                 .ok()
                 .and_then(|value| if let Cell::Text(text) = value { Some(text) } else { None }),
         };
-        self.rows = self.cache.fetch_rows(self.table, only).map_err(Error::ModuleError)?;
+        self.rows = self.cache.fetch_rows(self.table, filter_value).map_err(Error::ModuleError)?;
         self.at = 0;
         Ok(())
     }

@@ -4,11 +4,11 @@
 //! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::decoding::{self, RecordPart, RecordRow};
-use super::range::{self, ScanRange};
-use super::spool::{Spool, SpoolPosition};
+use super::decoding::{self, KeyOrValue, RecordRow};
+use super::range::{self, TopicScanRange};
+use super::spool::{SpoolCursor, TopicSpool};
 use super::topic_reader::TopicReader;
-use super::{SessionShared, lock, writer};
+use super::{SqlContext, lock, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::types::{Value, ValueRef};
@@ -37,31 +37,34 @@ fn module_error(reason: impl Into<String>) -> Error {
 }
 
 #[repr(C)]
-pub(super) struct TopicTable {
+pub(super) struct TopicVirtualTable {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab,
     topic: Arc<str>,
-    shared: Arc<SessionShared>,
+    shared: Arc<SqlContext>,
 }
 
 // SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
-unsafe impl Send for TopicTable {}
+unsafe impl Send for TopicVirtualTable {}
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
-unsafe impl VTab for TopicTable {
-    type Aux = AssertUnwindSafe<Arc<SessionShared>>;
-    type Cursor<'a> = TopicCursor;
+unsafe impl VTab for TopicVirtualTable {
+    type Aux = AssertUnwindSafe<Arc<SqlContext>>;
+    type Cursor<'a> = TopicTableCursor;
 
     fn connect(
         _db: &mut VTabConnection,
-        shared: Option<&AssertUnwindSafe<Arc<SessionShared>>>,
+        shared: Option<&AssertUnwindSafe<Arc<SqlContext>>>,
         _module: &str,
         _database: &str,
         table: &str,
         _arguments: &[&str],
-    ) -> Result<(Cow<'static, CStr>, TopicTable)> {
+    ) -> Result<(Cow<'static, CStr>, TopicVirtualTable)> {
         let shared = Arc::clone(shared.expect("the module is registered with it"));
-        Ok((Cow::Borrowed(DECLARATION), TopicTable { base: ffi::sqlite3_vtab::default(), topic: table.into(), shared }))
+        Ok((
+            Cow::Borrowed(DECLARATION),
+            TopicVirtualTable { base: ffi::sqlite3_vtab::default(), topic: table.into(), shared },
+        ))
     }
 
     fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
@@ -110,12 +113,12 @@ unsafe impl VTab for TopicTable {
         Ok(true)
     }
 
-    fn open(&self) -> Result<TopicCursor> {
-        Ok(TopicCursor {
+    fn open(&self) -> Result<TopicTableCursor> {
+        Ok(TopicTableCursor {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
-            source: RowSource::Empty,
+            source: TopicScanSource::Empty,
             needs_headers: false,
             scan_count: 0,
             rows: Vec::new(),
@@ -124,11 +127,11 @@ unsafe impl VTab for TopicTable {
     }
 }
 
-impl CreateVTab for TopicTable {
+impl CreateVTab for TopicVirtualTable {
     const KIND: VTabKind = VTabKind::Default;
 }
 
-impl UpdateVTab for TopicTable {
+impl UpdateVTab for TopicVirtualTable {
     fn delete(&mut self, _row: ValueRef<'_>) -> Result<()> {
         Err(module_error(format!(
             "records of {} cannot be deleted one by one: insert a null value for their key",
@@ -140,7 +143,7 @@ impl UpdateVTab for TopicTable {
         // Behind the old and the new row number come the columns.
         let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
         let record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
-        self.shared.write(record).map_err(module_error)?;
+        self.shared.insert_record(record).map_err(module_error)?;
         Ok(0)
     }
 
@@ -151,20 +154,20 @@ impl UpdateVTab for TopicTable {
 
 /// Where rows come from.
 #[derive(Debug)]
-enum RowSource {
+enum TopicScanSource {
     Empty,
     Cluster(TopicReader),
-    Spooled(Arc<Mutex<Spool>>, SpoolPosition),
+    Spooled(Arc<Mutex<TopicSpool>>, SpoolCursor),
 }
 
 /// A cursor over the records of a topic.
 #[repr(C)]
-pub(super) struct TopicCursor {
+pub(super) struct TopicTableCursor {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab_cursor,
     topic: Arc<str>,
-    shared: Arc<SessionShared>,
-    source: RowSource,
+    shared: Arc<SqlContext>,
+    source: TopicScanSource,
     needs_headers: bool,
     /// How many scans this cursor has started.
     scan_count: u32,
@@ -173,10 +176,10 @@ pub(super) struct TopicCursor {
     row: Option<RecordRow>,
 }
 
-impl TopicCursor {
-    /// The part of the topic that conditions leave, and the key that a join wants.
-    fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(ScanRange, Option<Value>)> {
-        let (mut range, mut key) = (ScanRange::default(), None);
+impl TopicTableCursor {
+    /// The range of the topic that the constraints select, and the key that a join looks up.
+    fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(TopicScanRange, Option<Value>)> {
+        let (mut range, mut key) = (TopicScanRange::default(), None);
         let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
         for (index, code) in signs.chunks_exact(2).enumerate() {
             let code = [code[0], code[1]];
@@ -204,17 +207,17 @@ impl TopicCursor {
         Ok((range, key))
     }
 
-    fn fetch(&mut self) -> std::result::Result<(), String> {
+    fn fetch_rows(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
-            RowSource::Empty => Vec::new(),
-            RowSource::Cluster(feed) => match feed.next()? {
+            TopicScanSource::Empty => Vec::new(),
+            TopicScanSource::Cluster(feed) => match feed.next_records()? {
                 Some((partition, records)) => {
                     records.into_iter().map(|record| RecordRow::from_record(partition, record, needs_headers)).collect()
                 }
                 None => Vec::new(),
             },
-            RowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
+            TopicScanSource::Spooled(spool, position) => lock(spool).next_page(position)?,
         };
         self.rows.reverse();
         Ok(())
@@ -222,10 +225,10 @@ impl TopicCursor {
 }
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
-unsafe impl VTabCursor for TopicCursor {
+unsafe impl VTabCursor for TopicTableCursor {
     fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         let codes = codes.map(CStr::to_str).transpose()?;
-        let (range, key) = TopicCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+        let (range, key) = TopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();
@@ -235,20 +238,21 @@ unsafe impl VTabCursor for TopicCursor {
                     RecordRow::from_record(*partition, record.clone(), self.needs_headers)
                 };
                 self.rows = records.iter().rev().map(row).collect();
-                RowSource::Empty
+                TopicScanSource::Empty
             }
-            None if key == Some(Value::Null) => RowSource::Empty,
-            None if key.is_some() || self.scan_count > 1 => {
-                RowSource::Spooled(self.shared.spool(&self.topic).map_err(module_error)?, SpoolPosition { key, row: 0 })
-            }
-            None => RowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
+            None if key == Some(Value::Null) => TopicScanSource::Empty,
+            None if key.is_some() || self.scan_count > 1 => TopicScanSource::Spooled(
+                self.shared.spool_topic(&self.topic).map_err(module_error)?,
+                SpoolCursor { key, row: 0 },
+            ),
+            None => TopicScanSource::Cluster(self.shared.open_reader(&self.topic, &range)),
         };
         self.next()
     }
 
     fn next(&mut self) -> Result<()> {
         if self.rows.is_empty() {
-            self.fetch().map_err(module_error)?;
+            self.fetch_rows().map_err(module_error)?;
         }
         self.row = self.rows.pop();
         if self.row.is_some() {
@@ -267,11 +271,11 @@ unsafe impl VTabCursor for TopicCursor {
             0 => context.set_result(row.partition),
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
-            KEY_COLUMN => context.set_result(self.shared.decoder.decode(RecordPart::Key, row.key.as_deref())),
+            KEY_COLUMN => context.set_result(self.shared.decoder.decode(KeyOrValue::Key, row.key.as_deref())),
             4 => {
-                let cell = self.shared.decoder.decode(RecordPart::Value, row.value.as_deref());
+                let cell = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
                 if self.shared.reads_json() && !row.is_json_checked.replace(true) {
-                    decoding::check_json(&cell, &self.shared.monitor);
+                    decoding::count_non_json(&cell, &self.shared.monitor);
                 }
                 context.set_result(cell)
             }

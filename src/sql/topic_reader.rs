@@ -3,11 +3,11 @@
 //! Invariants: it ends at the offsets that were the end when the query started. The amount of buffered data is bounded.
 
 use super::monitor::QueryMonitor;
-use super::range::ScanRange;
+use super::range::TopicScanRange;
 use kafkarium_client::ConsumerError;
-use kafkarium_client::consumer::{Consumer, ConsumerBatch, ConsumerOptions, StartOffset};
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, FetchedBatch, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::{self, Record};
 use std::collections::BTreeMap;
@@ -27,9 +27,9 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where partitions begin, and where they end for a query.
-pub type OffsetBounds = BTreeMap<TopicPartition, (i64, i64)>;
+pub type PartitionOffsetRanges = BTreeMap<TopicPartition, (i64, i64)>;
 
-/// What is read of a partition.
+/// The offsets of a partition that a query reads, and its position in them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct PartitionScan {
     start: StartOffset,
@@ -42,10 +42,10 @@ struct PartitionScan {
 /// Reads a range of a topic for a query, with a task that fetches ahead.
 #[derive(Debug)]
 pub struct TopicReader {
-    responses: mpsc::Receiver<Result<Vec<ConsumerBatch>, String>>,
+    responses: mpsc::Receiver<Result<Vec<FetchedBatch>, String>>,
     task: AbortHandle,
     /// Batches that were taken, the last first.
-    batches: Vec<ConsumerBatch>,
+    batches: Vec<FetchedBatch>,
     ends: BTreeMap<TopicPartition, i64>,
     since_ms: i64,
     monitor: Arc<QueryMonitor>,
@@ -57,7 +57,7 @@ impl Drop for TopicReader {
     }
 }
 
-fn scans(ends: &OffsetBounds, range: &ScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
+fn scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
         let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
         let is_timed = range.since_ms > 0 && from == *first;
@@ -72,16 +72,16 @@ impl TopicReader {
     /// Starts to read partitions within a range.
     pub fn open(
         runtime: &Handle,
-        access: ConnectionConfig,
-        ends: &OffsetBounds,
-        range: &ScanRange,
+        config: ConnectionConfig,
+        ends: &PartitionOffsetRanges,
+        range: &TopicScanRange,
         monitor: &Arc<QueryMonitor>,
     ) -> TopicReader {
         let scans = scans(ends, range);
         monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
-        let task = runtime.spawn(read(access, scans, sender, Arc::clone(monitor))).abort_handle();
+        let task = runtime.spawn(read(config, scans, sender, Arc::clone(monitor))).abort_handle();
         TopicReader {
             responses,
             task,
@@ -96,7 +96,7 @@ impl TopicReader {
     ///
     /// # Errors
     /// Why nothing more can be read.
-    pub fn next(&mut self) -> Result<Option<(i32, Vec<Record>)>, String> {
+    pub fn next_records(&mut self) -> Result<Option<(i32, Vec<Record>)>, String> {
         loop {
             if self.monitor.should_stop() {
                 return Ok(None);
@@ -124,11 +124,11 @@ impl TopicReader {
     }
 }
 
-/// Reads every lane to its end, and waits while its records are not taken.
+/// Reads every partition to its end, and waits while the channel is full.
 async fn read(
-    access: ConnectionConfig,
+    config: ConnectionConfig,
     mut scans: BTreeMap<TopicPartition, PartitionScan>,
-    sender: mpsc::Sender<Result<Vec<ConsumerBatch>, String>>,
+    sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
     monitor: Arc<QueryMonitor>,
 ) {
     let options = ConsumerOptions {
@@ -137,7 +137,7 @@ async fn read(
         max_bytes: FETCH_MAX_BYTES,
         ..ConsumerOptions::default()
     };
-    let mut driver = ClientDriver::open(Consumer::unassigned(options), access);
+    let mut driver = TcpDriver::open(Consumer::unassigned(options), config);
     scans.iter().for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
     let mut last_received = (0, Instant::now());
     while !scans.is_empty() && !monitor.should_stop() {
@@ -180,12 +180,12 @@ mod tests {
     use rusqlite::types::ValueRef;
 
     #[test]
-    fn only_what_conditions_leave_is_read() {
+    fn only_the_constrained_range_is_read() {
         let at = |partition| TopicPartition::new("orders", partition);
-        let ends: OffsetBounds = [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
-        let mut range = ScanRange::default();
+        let ends: PartitionOffsetRanges = [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
+        let mut range = TopicScanRange::default();
         let all = scans(&ends, &range);
-        assert_eq!(all.keys().cloned().collect::<Vec<_>>(), [at(0), at(1)], "an empty one is not asked for");
+        assert_eq!(all.keys().cloned().collect::<Vec<_>>(), [at(0), at(1)], "an empty one is not fetched");
         assert_eq!((all[&at(0)].start, all[&at(0)].to), (StartOffset::Offset(10), 100));
         range.apply_constraint(['t', '>'], ValueRef::Integer(5_000)).expect("a number");
         assert_eq!(scans(&ends, &range)[&at(1)].start, StartOffset::Timestamp(5_001));

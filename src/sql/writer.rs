@@ -6,12 +6,12 @@
 use bytes::Bytes;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{Transaction, TransactionOutcome, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionContent, TransactionOutcome, TransactionalProducer};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::{ClientDriver, wall_ms};
-use kafkarium_text::{OrderedFields, from_hex};
+use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_text::{OrderedJsonFields, from_hex};
 use kafkarium_workload::any_consumer::new_member_id;
-use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_with, largest_record, transfer_producer};
+use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_for_record, largest_record, transfer_producer};
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ const PARTITION_BYTES: usize = 512 << 10;
 const TRANSACTION_BYTES: usize = 8 << 20;
 /// Records that wait for the writer.
 const WAITING_MAX: usize = 1_000;
-/// How often a transaction that was given up is tried again.
+/// How often an aborted transaction is retried.
 const ATTEMPTS_MAX: u32 = 10;
 /// The pause before that.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
@@ -34,7 +34,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A header's value as [`decoding`](super::decoding) writes it; other JSON unchanged.
 fn parse_header(value: &RawValue) -> Option<Bytes> {
-    let hex = || match serde_json::from_str::<OrderedFields<'_>>(value.get()).ok()?.0.as_slice() {
+    let hex = || match serde_json::from_str::<OrderedJsonFields<'_>>(value.get()).ok()?.0.as_slice() {
         [(name, digits)] if name == "hex" => from_hex(&serde_json::from_str::<String>(digits.get()).ok()?),
         _ => None,
     };
@@ -45,7 +45,7 @@ fn parse_header(value: &RawValue) -> Option<Bytes> {
     }
 }
 
-fn cell_bytes(cell: ValueRef<'_>) -> Option<Bytes> {
+fn cell_to_bytes(cell: ValueRef<'_>) -> Option<Bytes> {
     match cell {
         ValueRef::Null => None,
         ValueRef::Integer(number) => Some(Bytes::from(number.to_string())),
@@ -54,7 +54,7 @@ fn cell_bytes(cell: ValueRef<'_>) -> Option<Bytes> {
     }
 }
 
-fn cell_integer(name: &str, cell: ValueRef<'_>) -> Result<Option<i64>, String> {
+fn cell_to_integer(name: &str, cell: ValueRef<'_>) -> Result<Option<i64>, String> {
     match cell {
         ValueRef::Null => Ok(None),
         ValueRef::Integer(number) => Ok(Some(number)),
@@ -70,11 +70,11 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
     let [partition, _, timestamp, key, value, headers, ..] = cells else {
         return Err("a record has seven columns".to_owned());
     };
-    let partition = cell_integer("partition", *partition)?;
-    let headers = match cell_bytes(*headers) {
+    let partition = cell_to_integer("partition", *partition)?;
+    let headers = match cell_to_bytes(*headers) {
         None => Vec::new(),
         Some(text) => {
-            let OrderedFields(fields) = serde_json::from_slice(&text)
+            let OrderedJsonFields(fields) = serde_json::from_slice(&text)
                 .map_err(|_| "the column headers takes a JSON object: json_object('name', 'value')".to_owned())?;
             fields.into_iter().map(|(name, value)| (name, parse_header(value))).collect()
         }
@@ -84,10 +84,10 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
         partition: partition
             .map(|number| i32::try_from(number).map_err(|_| format!("{topic} has no partition {number}")))
             .transpose()?,
-        key: cell_bytes(*key),
-        value: cell_bytes(*value),
+        key: cell_to_bytes(*key),
+        value: cell_to_bytes(*value),
         headers,
-        timestamp_ms: cell_integer("timestamp", *timestamp)?.unwrap_or_else(wall_ms),
+        timestamp_ms: cell_to_integer("timestamp", *timestamp)?.unwrap_or_else(wall_ms),
     })
 }
 
@@ -117,7 +117,7 @@ pub(super) struct TransactionBuffer {
 }
 
 impl TransactionBuffer {
-    /// Adds a record. If there is no room for it, the records before it are returned as a transaction.
+    /// Adds a record. If it does not fit, the records before it are returned as a transaction.
     pub fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
         let (size, before) = (record.size(), self.bytes.get(&at).copied().unwrap_or(0));
@@ -136,29 +136,29 @@ impl TransactionBuffer {
 }
 
 /// A message to the writer.
-enum WriterCommand {
+enum InsertCommand {
     Write(ProducerRecord),
     /// There are no more records.
     Finish,
 }
 
-/// Writes while a query runs. Dropped without [`finish`](RecordWriter::finish) it commits no more.
+/// Writes while a query runs. Dropped without [`finish`](InsertWriter::finish) it commits no more.
 #[derive(Debug)]
-pub(super) struct RecordWriter {
-    commands: mpsc::Sender<WriterCommand>,
+pub(super) struct InsertWriter {
+    commands: mpsc::Sender<InsertCommand>,
     task: JoinHandle<Result<u64, String>>,
 }
 
-impl RecordWriter {
+impl InsertWriter {
     /// A writer to a cluster.
-    pub fn open(runtime: &Handle, access: ConnectionConfig) -> RecordWriter {
+    pub fn open(runtime: &Handle, config: ConnectionConfig) -> InsertWriter {
         let (commands, waiting) = mpsc::channel(WAITING_MAX);
-        RecordWriter { commands, task: runtime.spawn(write(access, waiting)) }
+        InsertWriter { commands, task: runtime.spawn(write(config, waiting)) }
     }
 
-    /// Queues a record; false if it can write no more, as [`finish`](RecordWriter::finish) reports.
+    /// Queues a record; false if it can write no more, as [`finish`](InsertWriter::finish) reports.
     pub fn write(&self, record: ProducerRecord) -> bool {
-        self.commands.blocking_send(WriterCommand::Write(record)).is_ok()
+        self.commands.blocking_send(InsertCommand::Write(record)).is_ok()
     }
 
     /// Waits until everything is committed; how many records that were.
@@ -167,18 +167,18 @@ impl RecordWriter {
     /// Why not all of them are, and how many.
     pub fn finish(self, runtime: &Handle) -> Result<u64, String> {
         // If it has ended, the result has the reason.
-        let _ = self.commands.blocking_send(WriterCommand::Finish);
+        let _ = self.commands.blocking_send(InsertCommand::Finish);
         runtime.block_on(self.task).unwrap_or_else(|error| Err(error.to_string()))
     }
 }
 
-async fn write(access: ConnectionConfig, mut commands: mpsc::Receiver<WriterCommand>) -> Result<u64, String> {
-    let mut driver = ClientDriver::open(transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), access);
+async fn write(config: ConnectionConfig, mut commands: mpsc::Receiver<InsertCommand>) -> Result<u64, String> {
+    let mut driver = TcpDriver::open(transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
     let (mut buffer, mut written) = (TransactionBuffer::default(), 0_u64);
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
-            WriterCommand::Write(record) => (buffer.push(record).unwrap_or_default(), false),
-            WriterCommand::Finish => (buffer.take(), true),
+            InsertCommand::Write(record) => (buffer.push(record).unwrap_or_default(), false),
+            InsertCommand::Finish => (buffer.take(), true),
         };
         if !records.is_empty() {
             let count = records.len() as u64;
@@ -193,11 +193,11 @@ async fn write(access: ConnectionConfig, mut commands: mpsc::Receiver<WriterComm
 }
 
 /// Writes records in one transaction, with retries.
-async fn commit(driver: &mut ClientDriver<TransactionalProducer>, records: Vec<ProducerRecord>) -> Result<(), String> {
+async fn commit(driver: &mut TcpDriver<TransactionalProducer>, records: Vec<ProducerRecord>) -> Result<(), String> {
     let mut attempts = 0;
     loop {
-        let began = Instant::now();
-        driver.client.begin(Transaction { records: records.clone(), offsets: None, commits: true });
+        let started_at = Instant::now();
+        driver.client.begin(TransactionContent { records: records.clone(), offsets: None, commits: true });
         let outcome = loop {
             driver.step(POLL_TIMEOUT).await;
             if let Some(outcome) = driver.client.take_outcome() {
@@ -210,7 +210,11 @@ async fn commit(driver: &mut ClientDriver<TransactionalProducer>, records: Vec<P
                 return Err(format!("{error}: the last {} records may or may not be written", records.len()));
             }
             TransactionOutcome::Aborted => {
-                match abort_outcome_with(driver.client.failure(), began.elapsed(), &largest_record(&records)) {
+                match abort_outcome_for_record(
+                    driver.client.abort_reason(),
+                    started_at.elapsed(),
+                    &largest_record(&records),
+                ) {
                     TransferOutcome::Aborted(_) if attempts < ATTEMPTS_MAX => attempts += 1,
                     TransferOutcome::Aborted(reason) | TransferOutcome::Failed(reason) => return Err(reason),
                     _ => return Err("another producer or an operator ended the transaction".to_owned()),
@@ -260,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_has_as_much_as_a_batch_takes() {
+    fn a_transaction_is_limited_to_one_batch_per_partition() {
         let mut buffer = TransactionBuffer::default();
         let record = |partition| ProducerRecord {
             topic: "t".to_owned(),

@@ -1,8 +1,8 @@
 //! The journal's files, and the writes in them that are not in the database yet.
 //!
 //! Writes are collected in segments of the size of one flush. Clients come first: a load is acknowledged at the speed of
-//! the journal, and flushes get the time that it leaves (`load_meter.rs`). In a flood full segments wait until its end, or until
-//! the journal has no more room. Meanwhile they are synced one at a time, and clients wait if that falls behind.
+//! the journal, and flushes get the time that it leaves (`load_meter.rs`). Under peak load full segments wait until its end, or until
+//! the journal is full. Meanwhile they are synced one at a time, and clients wait if that falls behind.
 //!
 //! Segments whose batches are mostly deleted are flushed at once, because that costs little and frees their files:
 //! overwriting a file takes less than half the time of filling a new one. In a long load synced segments leave the page
@@ -13,11 +13,11 @@
 //!
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
-use crate::faults::StoreShared;
-use crate::full_segment::{FullSegment, PendingFlush, SegmentWrites, op_bytes};
-use crate::journal::{RecordEncoder, Segment, SegmentFile};
+use crate::faults::DiskStoreShared;
+use crate::full_segment::{PendingFlush, SealedSegment, SegmentOpsSource, op_bytes};
+use crate::journal::{JournalEncoder, JournalSegment, SegmentFile};
 use crate::load_meter::{LOAD_WINDOW, LoadLevel, LoadMeter};
-use crate::{OpNumber, StoreOptions, files, lock_unpoisoned};
+use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::{HashMap, VecDeque};
@@ -30,7 +30,7 @@ use std::time::{Duration, Instant};
 /// Spare files that a broker keeps for reuse without a load.
 const SPARE_SEGMENTS: usize = 3;
 /// Writes that are already synced in the journal wait so many times longer for their flush: nothing depends on it, and
-/// an idle broker rests.
+/// an idle broker does no work.
 const SYNCED_FLUSH_FACTOR: u32 = 30;
 /// Spare files can use one in so many free bytes of the disk, which all brokers share.
 const SPARE_DISK_DIVISOR: u64 = 16;
@@ -58,7 +58,7 @@ pub enum JournalTask {
     /// Sync a full segment.
     Sync {
         /// The number of its first write.
-        first_op: OpNumber,
+        first_op: WriteSeq,
         file: Arc<SegmentFile>,
         /// Whether it leaves the page cache afterwards.
         evicts: bool,
@@ -67,8 +67,8 @@ pub enum JournalTask {
     Remove(Vec<PathBuf>),
 }
 
-/// What is due next.
-enum DueTask {
+/// The kind of the task that is due next.
+enum JournalTaskKind {
     Flush,
     Sync,
     Remove,
@@ -80,44 +80,44 @@ enum DueTask {
 #[derive(Debug)]
 pub struct Journal {
     directory: PathBuf,
-    current: Segment,
+    current: JournalSegment,
     /// The writes in the current segment.
     ops: Vec<StorageOp>,
     bytes: u64,
     first_write_at: Option<Instant>,
     /// Full segments, oldest first.
-    full_segments: VecDeque<FullSegment>,
+    full_segments: VecDeque<SealedSegment>,
     full_bytes: u64,
     /// Whether all waiting segments are being flushed, one after another.
     is_draining: bool,
     /// When the last flush ended, and how long it took.
     last_flush: (Instant, Duration),
-    pace: LoadMeter,
+    load_meter: LoadMeter,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced_count: usize,
     /// The last write before the store was opened.
-    opened_op: OpNumber,
+    opened_op: WriteSeq,
     /// Unused files, for reuse.
     spare_files: Vec<PathBuf>,
     /// How many of them the disk has room for.
     spare_max: usize,
     /// When the last segment became full: more than [`SPARE_SEGMENTS`] are kept for a while after that.
     filled_at: Instant,
-    encoder: RecordEncoder,
+    encoder: JournalEncoder,
     generation: u64,
     /// The number of the last write in the journal.
-    last_op: OpNumber,
+    last_op: WriteSeq,
 }
 
 impl Journal {
-    /// A journal that continues in a new segment after those in `full_segments`. `last_of_logs` has their last write to each log.
+    /// A journal that continues in a new segment after those in `full_segments`. `last_op_by_log` has their last write to each log.
     pub fn new(
         directory: PathBuf,
-        current: Segment,
+        current: JournalSegment,
         generation: u64,
-        full_segments: VecDeque<FullSegment>,
-        last_op: OpNumber,
-        last_of_logs: HashMap<LogId, OpNumber>,
+        full_segments: VecDeque<SealedSegment>,
+        last_op: WriteSeq,
+        last_op_by_log: HashMap<LogId, WriteSeq>,
     ) -> Journal {
         let now = Instant::now();
         Journal {
@@ -131,12 +131,12 @@ impl Journal {
             full_segments,
             is_draining: false,
             last_flush: (now, Duration::ZERO),
-            pace: LoadMeter::new(now),
+            load_meter: LoadMeter::new(now),
             opened_op: last_op,
             spare_files: Vec::new(),
             spare_max: SPARE_SEGMENTS,
             filled_at: now,
-            encoder: RecordEncoder::new(last_of_logs),
+            encoder: JournalEncoder::new(last_op_by_log),
             generation,
             last_op,
         }
@@ -151,19 +151,19 @@ impl Journal {
         ops: Vec<StorageOp>,
         sync: SyncScope,
         options: &StoreOptions,
-        shared: &StoreShared,
+        shared: &DiskStoreShared,
     ) -> io::Result<()> {
-        shared.check_writes()?;
+        shared.check_write_fault()?;
         if ops.is_empty() {
             // A segment without writes would have the same first number as the next, and its removal would hide that one.
             return self.sync(sync, shared);
         }
         if self.bytes >= options.flush_bytes {
             if self.full_bytes >= options.backlog_bytes {
-                // No more than is still free: flushes need room before they return any.
-                let least = options.backlog_bytes.saturating_mul(2);
-                let capacity = free_bytes(&self.directory) / u64::from(options.log_dirs);
-                shared.capacity_bytes.store(capacity.max(least), Ordering::Release);
+                // No more than is still free: flushes need disk space before they free any.
+                let min_capacity = options.backlog_bytes.saturating_mul(2);
+                let capacity = free_disk_bytes(&self.directory) / u64::from(options.log_dirs);
+                shared.capacity_bytes.store(capacity.max(min_capacity), Ordering::Release);
             }
             self.rotate(shared)?;
             self.filled_at = Instant::now();
@@ -172,7 +172,7 @@ impl Journal {
         shared.locations.add(self.current.first_op(), self.current.file(), self.encoder.payload_positions());
         self.last_op += ops.len() as u64;
         let (bytes, now) = (ops.iter().map(op_bytes).sum::<u64>(), Instant::now());
-        self.pace.record(now, bytes);
+        self.load_meter.record(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
         shared.journaled_bytes.fetch_add(bytes, Ordering::Relaxed);
@@ -197,7 +197,7 @@ impl Journal {
     }
 
     /// Bytes of batches that wait for a flush.
-    pub fn waiting_bytes(&self) -> u64 {
+    pub fn unflushed_bytes(&self) -> u64 {
         self.bytes + self.full_bytes
     }
 
@@ -205,11 +205,11 @@ impl Journal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync(&mut self, what: SyncScope, shared: &StoreShared) -> io::Result<()> {
+    pub fn sync(&mut self, what: SyncScope, shared: &DiskStoreShared) -> io::Result<()> {
         let sync = match what {
             SyncScope::Nothing => return Ok(()),
-            SyncScope::Votes => Segment::sync_votes,
-            SyncScope::Everything => Segment::sync,
+            SyncScope::Votes => JournalSegment::sync_votes,
+            SyncScope::Everything => JournalSegment::sync,
         };
         // The write that requires the sync is here.
         self.current.sync()?;
@@ -225,72 +225,76 @@ impl Journal {
     }
 
     /// When the next task is due, as far as is known now: a busy broker is checked again soon.
-    pub fn due_at(&mut self, options: &StoreOptions, shared: &StoreShared, now: Instant) -> Option<Instant> {
+    pub fn next_task_at(&mut self, options: &StoreOptions, shared: &DiskStoreShared, now: Instant) -> Option<Instant> {
         self.earliest_task(options, shared, now).map(|(at, _)| at)
     }
 
     fn earliest_task(
         &mut self,
         options: &StoreOptions,
-        shared: &StoreShared,
+        shared: &DiskStoreShared,
         now: Instant,
-    ) -> Option<(Instant, DueTask)> {
+    ) -> Option<(Instant, JournalTaskKind)> {
         let removal = match self.spare_files.len() {
             ..=SPARE_SEGMENTS => None,
-            spare if spare > self.spare_max => Some((now, DueTask::Remove)),
-            _ => Some((self.filled_at + options.busy_interval, DueTask::Remove)),
+            spare if spare > self.spare_max => Some((now, JournalTaskKind::Remove)),
+            _ => Some((self.filled_at + options.busy_interval, JournalTaskKind::Remove)),
         };
-        let writes = self.next_write_task(options, shared, now);
+        let writes = self.next_flush_or_sync(options, shared, now);
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
-        let (ended, took) = self.last_flush;
-        let freeing =
-            self.is_mostly_deleted(self.full_segments.len() / 2, shared).then_some((ended + took, DueTask::Flush));
+        let (ended, elapsed) = self.last_flush;
+        let freeing = self
+            .is_mostly_deleted(self.full_segments.len() / 2, shared)
+            .then_some((ended + elapsed, JournalTaskKind::Flush));
         // Of two tasks that are due, the first one is returned.
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
     }
 
     /// The next flush or sync.
-    fn next_write_task(
+    fn next_flush_or_sync(
         &mut self,
         options: &StoreOptions,
-        shared: &StoreShared,
+        shared: &DiskStoreShared,
         now: Instant,
-    ) -> Option<(Instant, DueTask)> {
-        let since = self.full_segments.front().map(|waiting| waiting.since).or(self.first_write_at)?;
-        self.pace.record(now, shared.read_bytes.swap(0, Ordering::Relaxed));
-        let load = self.pace.load(options.flood_bytes);
-        shared.starts.mark_synced(shared.synced_op.load(Ordering::Acquire));
+    ) -> Option<(Instant, JournalTaskKind)> {
+        let since = self.full_segments.front().map(|waiting| waiting.first_write_at).or(self.first_write_at)?;
+        self.load_meter.record(now, shared.read_bytes.swap(0, Ordering::Relaxed));
+        let load = self.load_meter.level(options.peak_load_bytes);
+        shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
         let is_old = load != LoadLevel::Idle && now >= since + half;
-        self.is_draining |= flush_requested || is_old || self.waiting_bytes() >= options.backlog_bytes;
+        self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_mostly_deleted(0, shared) {
-            return Some((now, DueTask::Flush));
+            return Some((now, JournalTaskKind::Flush));
         }
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
-            return Some((now, DueTask::Sync));
+            return Some((now, JournalTaskKind::Sync));
         }
-        let (ended, took) = self.last_flush;
-        let rested = load.pause_after(took).and_then(|rest| ended.checked_add(rest));
-        let flush = rested.filter(|_| self.is_draining).map(|at| (at, DueTask::Flush));
+        let (ended, elapsed) = self.last_flush;
+        let rested = load.pause_after(elapsed).and_then(|rest| ended.checked_add(rest));
+        let flush = rested.filter(|_| self.is_draining).map(|at| (at, JournalTaskKind::Flush));
         let sync = match load {
             LoadLevel::Idle => {
                 let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
-                return flush.or(Some((since + options.flush_interval * factor, DueTask::Flush)));
+                return flush.or(Some((since + options.flush_interval * factor, JournalTaskKind::Flush)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
             LoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
-            LoadLevel::Flood => self.unsynced_since().map(|since| since + half),
+            LoadLevel::Peak => self.unsynced_since().map(|since| since + half),
         };
-        let tasks =
-            sync.map(|at| (at, DueTask::Sync)).into_iter().chain(flush).chain([(now + LOAD_WINDOW, DueTask::Nothing)]);
+        let tasks = sync
+            .map(|at| (at, JournalTaskKind::Sync))
+            .into_iter()
+            .chain(flush)
+            .chain([(now + LOAD_WINDOW, JournalTaskKind::Nothing)]);
         tasks.min_by_key(|(at, _)| now.max(*at))
     }
 
     /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
-    fn is_mostly_deleted(&mut self, at: usize, shared: &StoreShared) -> bool {
-        self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_bytes(&shared.starts).is_some())
+    fn is_mostly_deleted(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
+        self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_flush_cost(&shared.start_offsets).is_some())
     }
 
     /// The next task, if one is due.
@@ -300,59 +304,59 @@ impl Journal {
     pub fn take_due_task(
         &mut self,
         options: &StoreOptions,
-        shared: &StoreShared,
+        shared: &DiskStoreShared,
         now: Instant,
     ) -> io::Result<Option<JournalTask>> {
         match self.earliest_task(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
-            Some(DueTask::Flush) => Ok(self.next_flush(options, shared)?.map(JournalTask::Flush)),
-            Some(DueTask::Sync) => {
+            Some(JournalTaskKind::Flush) => Ok(self.next_flush(options, shared)?.map(JournalTask::Flush)),
+            Some(JournalTaskKind::Sync) => {
                 if self.first_unsynced().is_none() {
                     // Clients read much and write little.
                     self.rotate(shared)?;
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
-                Ok(self.first_unsynced().map(|FullSegment { segment, .. }| JournalTask::Sync {
+                Ok(self.first_unsynced().map(|SealedSegment { segment, .. }| JournalTask::Sync {
                     first_op: segment.first_op(),
                     file: Arc::clone(segment.file()),
                     evicts,
                 }))
             }
-            Some(DueTask::Remove) => {
+            Some(JournalTaskKind::Remove) => {
                 let kept = if self.spare_files.len() > self.spare_max { self.spare_max } else { SPARE_SEGMENTS };
                 Ok(Some(JournalTask::Remove(self.spare_files.split_off(kept))))
             }
-            Some(DueTask::Nothing) | None => Ok(None),
+            Some(JournalTaskKind::Nothing) | None => Ok(None),
         }
     }
 
     /// When the oldest segment with unsynced writes got its first one.
     fn unsynced_since(&self) -> Option<Instant> {
         let current = self.first_write_at.filter(|_| !self.current.is_synced());
-        self.first_unsynced().map(|waiting| waiting.since).or(current)
+        self.first_unsynced().map(|waiting| waiting.first_write_at).or(current)
     }
 
     /// The oldest full segment that is not known to be synced.
-    fn first_unsynced(&self) -> Option<&FullSegment> {
+    fn first_unsynced(&self) -> Option<&SealedSegment> {
         self.full_segments.get(self.synced_count)
     }
 
     /// Counts further synced segments, from the oldest on.
-    fn advance_synced(&mut self, shared: &StoreShared) {
+    fn advance_synced(&mut self, shared: &DiskStoreShared) {
         while let Some(next) = self.first_unsynced().filter(|next| next.segment.is_synced()) {
-            self.subtract_unsynced(next, shared);
+            self.deduct_unsynced_bytes(next, shared);
             self.synced_count += 1;
         }
     }
 
-    /// Takes a segment out of [`StoreShared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
-    fn subtract_unsynced(&self, waiting: &FullSegment, shared: &StoreShared) {
+    /// Takes a segment out of [`DiskStoreShared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
+    fn deduct_unsynced_bytes(&self, waiting: &SealedSegment, shared: &DiskStoreShared) {
         if waiting.last_op > self.opened_op {
             shared.unsynced_bytes.fetch_sub(waiting.bytes, Ordering::SeqCst);
         }
     }
 
     /// The full segment that begins with a write is synced, and so is everything before it.
-    pub fn mark_synced(&mut self, first_op: OpNumber, shared: &StoreShared) {
+    pub fn mark_synced(&mut self, first_op: WriteSeq, shared: &DiskStoreShared) {
         let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op()) else {
             return;
         };
@@ -361,9 +365,9 @@ impl Journal {
         self.advance_synced(shared);
     }
 
-    /// Notes how long a flush took, for the rest after it.
-    pub fn record_flush(&mut self, took: Duration) {
-        self.last_flush = (Instant::now(), took);
+    /// Records how long a flush took, for the pause after it.
+    pub fn record_flush(&mut self, elapsed: Duration) {
+        self.last_flush = (Instant::now(), elapsed);
     }
 
     /// Takes the oldest waiting segment, and further ones while all cost no more than a full one. Begins a new one if
@@ -371,8 +375,8 @@ impl Journal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn next_flush(&mut self, options: &StoreOptions, shared: &StoreShared) -> io::Result<Option<PendingFlush>> {
-        let first_unsynced_start = || shared.starts.mark_synced(shared.synced_op.load(Ordering::Acquire));
+    pub fn next_flush(&mut self, options: &StoreOptions, shared: &DiskStoreShared) -> io::Result<Option<PendingFlush>> {
+        let first_unsynced_start = || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
             // One sync costs less than flushing the deleted batches.
             self.sync(SyncScope::Votes, shared)?;
@@ -385,7 +389,7 @@ impl Journal {
         while flush.segments.len() < FLUSH_SEGMENTS
             && let Some(mut next) = self.full_segments.pop_front()
         {
-            let sparse = next.sparse_bytes(&shared.starts);
+            let sparse = next.sparse_flush_cost(&shared.start_offsets);
             cost += sparse.unwrap_or(next.bytes);
             if cost > options.flush_bytes && !flush.segments.is_empty() {
                 self.full_segments.push_front(next);
@@ -393,7 +397,7 @@ impl Journal {
             }
             match self.synced_count.checked_sub(1) {
                 Some(synced) => self.synced_count = synced,
-                None => self.subtract_unsynced(&next, shared),
+                None => self.deduct_unsynced_bytes(&next, shared),
             }
             flush.add(next, sparse.is_some());
         }
@@ -404,15 +408,15 @@ impl Journal {
     }
 
     /// The current segment is full; a new one begins.
-    fn rotate(&mut self, shared: &StoreShared) -> io::Result<()> {
+    fn rotate(&mut self, shared: &DiskStoreShared) -> io::Result<()> {
         self.generation += 1;
         let reuse = self.spare_files.pop();
-        let next = Segment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
+        let next = JournalSegment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
         let (ops, since) = (std::mem::take(&mut self.ops), self.first_write_at.take().unwrap_or_else(Instant::now));
-        let mut waiting = FullSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
+        let mut waiting = SealedSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
         // The next to be flushed is kept in memory; others would wait there for too long.
         if self.full_segments.is_empty() {
-            waiting.writes = SegmentWrites::InMemory(ops);
+            waiting.writes = SegmentOpsSource::InMemory(ops);
         }
         self.full_bytes += std::mem::take(&mut self.bytes);
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
@@ -423,25 +427,30 @@ impl Journal {
     }
 
     /// Frees segments whose writes are all in the database.
-    pub fn retire(&mut self, segments: Vec<Segment>, options: &StoreOptions, shared: &StoreShared) {
+    pub fn recycle_segments(
+        &mut self,
+        segments: Vec<JournalSegment>,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+    ) {
         for segment in segments {
             shared.locations.remove(segment.first_op());
             let path = segment.path().to_owned();
-            match segment.retire() {
+            match segment.mark_spare() {
                 Ok(path) => self.spare_files.push(path),
                 // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
                 Err(_) => drop(files::remove_file(&path)),
             }
         }
         if self.spare_files.len() > SPARE_SEGMENTS {
-            let capacity = free_bytes(&self.directory) / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
+            let capacity = free_disk_bytes(&self.directory) / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
             let count = usize::try_from(capacity.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
             self.spare_max = count.max(SPARE_SEGMENTS);
         }
     }
 
     /// The segments, oldest first.
-    pub fn segments_mut(&mut self) -> impl Iterator<Item = &mut Segment> {
+    pub fn segments_mut(&mut self) -> impl Iterator<Item = &mut JournalSegment> {
         self.full_segments.iter_mut().map(|waiting| &mut waiting.segment).chain(std::iter::once(&mut self.current))
     }
 
@@ -460,14 +469,14 @@ impl Journal {
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn close_oldest_file(full: &VecDeque<FullSegment>) {
+pub fn close_oldest_file(full: &VecDeque<SealedSegment>) {
     if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
         full[at].segment.file().close();
     }
 }
 
 /// The free space of the disk that holds a folder.
-fn free_bytes(directory: &Path) -> u64 {
+fn free_disk_bytes(directory: &Path) -> u64 {
     // A disk that does not report its free space has enough.
     rustix::fs::statvfs(directory).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
@@ -480,14 +489,14 @@ mod tests {
     #[test]
     fn synced_segments_leave_the_page_cache_only_in_a_long_load() {
         let directory = tempfile::tempdir().expect("a folder");
-        let first = Segment::create(directory.path(), 1, 1, None).expect("a segment");
+        let first = JournalSegment::create(directory.path(), 1, 1, None).expect("a segment");
         let mut journal = Journal::new(directory.path().to_owned(), first, 1, VecDeque::new(), 0, HashMap::new());
         let limits =
             StoreOptions { flush_bytes: 1, unsynced_bytes: 0, cached_bytes: 25_000, ..StoreOptions::default() };
-        let shared = StoreShared::default();
+        let shared = DiskStoreShared::default();
         let mut evicted = Vec::new();
         for _ in 0..5 {
-            let batch = BatchBuilder::new().value(1, &[7; 10_000]).build().expect("a batch");
+            let batch = BatchBuilder::new().with_value(1, &[7; 10_000]).build().expect("a batch");
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
             journal.append(ops, SyncScope::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");

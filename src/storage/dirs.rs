@@ -2,18 +2,18 @@
 //! named value is in.
 //!
 //! Invariants: a step counts as persisted when every directory that it wrote to has persisted it, and all earlier steps. The first directory knows how many
-//! there are, so one that is missing counts as lost, not as empty. Notes about losses are read from every directory, and removed in all.
+//! there are, so one that is missing counts as lost, not as empty. Loss markers are read from every directory, and removed in all.
 //!
 //! Not here: the choice of a log's directory (`engine/replica/log_dirs.rs`).
 
 use crate::disk::DiskStore;
 use crate::memory::no_such_log;
-use crate::{CrashKind, StoreError, StoreEvent, StoreListener, StoreOptions, lock_unpoisoned};
+use crate::{CrashKind, StoreError, StoreEvent, StoreEventCallback, StoreOptions, lock_unpoisoned};
 use bytes::Bytes;
-use kafkarium_engine::data_loss::StoreLosses;
-use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp, dir_of_meta_key};
+use kafkarium_engine::data_loss::StoreDataLoss;
+use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, dir_of_meta_key};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
-use kafkarium_protocol::ids::{LogDir, LogId};
+use kafkarium_protocol::ids::{LogDirNumber, LogId};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -23,28 +23,30 @@ use std::sync::{Arc, Mutex};
 const DIR_COUNT_KEY: &str = "log-dir/1/count";
 
 /// The folder of a log directory, in that of its broker.
-pub fn log_dir_path(directory: &Path, dir: LogDir) -> PathBuf {
+pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
     match dir {
-        LogDir::FIRST => directory.to_owned(),
-        LogDir(number) => directory.join(format!("log-dir-{number}")),
+        LogDirNumber::FIRST => directory.to_owned(),
+        LogDirNumber(number) => directory.join(format!("log-dir-{number}")),
     }
 }
 
 /// The folders of all log directories that a broker has.
 pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let others =
-        LogDir::all(LogDir::MAX).skip(1).map(|dir| log_dir_path(directory, dir)).filter(|folder| folder.exists());
+    let others = LogDirNumber::all(LogDirNumber::MAX)
+        .skip(1)
+        .map(|dir| log_dir_path(directory, dir))
+        .filter(|folder| folder.exists());
     std::iter::once(directory.to_owned()).chain(others)
 }
 
 /// Whether a folder has no files, as the mount point of a missing disk.
-fn is_empty(folder: &Path) -> bool {
+fn is_empty_dir(folder: &Path) -> bool {
     std::fs::read_dir(folder).map_or(true, |mut entries| entries.next().is_none())
 }
 
 /// The steps that are not persisted yet.
 #[derive(Debug, Default)]
-struct PersistProgress {
+struct DirPersistTracker {
     /// By directory, in order.
     waiting: Vec<VecDeque<u64>>,
     /// The last step of all.
@@ -53,7 +55,7 @@ struct PersistProgress {
     reported: u64,
 }
 
-impl PersistProgress {
+impl DirPersistTracker {
     /// A directory has persisted everything up to a step. Returns the step to report, if there is one.
     fn mark_persisted(&mut self, index: usize, seq: u64) -> Option<u64> {
         while self.waiting[index].front().is_some_and(|first| *first <= seq) {
@@ -69,38 +71,46 @@ impl PersistProgress {
 }
 
 /// A broker's store with one [`DiskStore`] for each log directory.
-pub struct DirStores {
+pub struct MultiDirStore {
     stores: Vec<DiskStore>,
     /// The directories that were written to since the last persist.
     written: Vec<bool>,
-    progress: Arc<Mutex<PersistProgress>>,
+    progress: Arc<Mutex<DirPersistTracker>>,
 }
 
-impl DirStores {
+impl MultiDirStore {
     /// Opens or creates the stores.
     ///
     /// # Errors
     /// If one cannot be read, or is in use.
-    pub fn open(directory: &Path, options: &StoreOptions, notify: &StoreListener) -> Result<DirStores, StoreError> {
+    pub fn open(
+        directory: &Path,
+        options: &StoreOptions,
+        notify: &StoreEventCallback,
+    ) -> Result<MultiDirStore, StoreError> {
         let count = usize::from(options.log_dirs);
-        let progress = PersistProgress { waiting: vec![VecDeque::new(); count], ..PersistProgress::default() };
+        let progress = DirPersistTracker { waiting: vec![VecDeque::new(); count], ..DirPersistTracker::default() };
         let progress = Arc::new(Mutex::new(progress));
-        let mut stores = DirStores { stores: Vec::new(), written: vec![false; count], progress };
+        let mut stores = MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
         // They may share a disk, and do share the memory.
         let part = u64::from(options.log_dirs);
-        let (tail_bytes, hot_bytes) = (options.tail_bytes / part, options.hot_bytes / part);
-        let options =
-            StoreOptions { tail_bytes, hot_bytes, cached_bytes: options.cached_bytes / part, ..options.clone() };
-        for dir in LogDir::all(options.log_dirs) {
+        let (max_unflushed_bytes, hot_bytes) = (options.max_unflushed_bytes / part, options.hot_bytes / part);
+        let options = StoreOptions {
+            max_unflushed_bytes,
+            hot_bytes,
+            cached_bytes: options.cached_bytes / part,
+            ..options.clone()
+        };
+        for dir in LogDirNumber::all(options.log_dirs) {
             let folder = log_dir_path(directory, dir);
-            let is_new = dir != LogDir::FIRST && is_empty(&folder);
+            let is_new = dir != LogDirNumber::FIRST && is_empty_dir(&folder);
             let is_missing = is_new && dir.0 <= stores.stored_dir_count();
             if is_missing {
-                stores.record_missing(dir, &folder)?;
+                stores.mark_dir_lost(dir, &folder)?;
             }
-            let mut store = DiskStore::open(&folder, options.clone(), stores.notifier_for(dir, notify))?;
+            let mut store = DiskStore::open(&folder, options.clone(), stores.listener_for(dir, notify))?;
             if is_new && !is_missing {
-                store.set_clean();
+                store.mark_clean_shutdown();
             }
             stores.stores.push(store);
         }
@@ -122,18 +132,18 @@ impl DirStores {
             .unwrap_or(0)
     }
 
-    /// Stores the note in the first directory, before the missing one gets files and is not empty any more.
-    fn record_missing(&mut self, dir: LogDir, folder: &Path) -> Result<(), StoreError> {
+    /// Stores the loss marker in the first directory, before the missing one gets files and is not empty any more.
+    fn mark_dir_lost(&mut self, dir: LogDirNumber, folder: &Path) -> Result<(), StoreError> {
         let reason = format!("log directory {} was empty: {}", dir.0, folder.display());
         let first = &mut self.stores[0];
-        StoreLosses { everything: Some(reason), ..StoreLosses::default() }
+        StoreDataLoss { everything: Some(reason), ..StoreDataLoss::default() }
             .to_ops()
             .into_iter()
             .for_each(|op| first.write(op));
         first.sync_at_start()
     }
 
-    fn write_in(&mut self, index: usize, op: StorageOp) {
+    fn write_to_dir(&mut self, index: usize, op: StorageOp) {
         if let Some(store) = self.stores.get_mut(index) {
             store.write(op);
             self.written[index] = true;
@@ -141,7 +151,7 @@ impl DirStores {
     }
 
     /// The callback for the events of a directory's threads.
-    fn notifier_for(&self, dir: LogDir, notify: &StoreListener) -> StoreListener {
+    fn listener_for(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
         let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
         Arc::new(move |event| match event {
             StoreEvent::Persisted { seq } => {
@@ -189,8 +199,8 @@ impl DirStores {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
-        let crashed: Result<Vec<Vec<LogInfo>>, StoreError> =
+    pub fn crash(self, how: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
+        let crashed: Result<Vec<Vec<StoreLogSummary>>, StoreError> =
             self.stores.into_iter().map(|store| store.crash(how)).collect();
         Ok(crashed?.concat())
     }
@@ -199,18 +209,18 @@ impl DirStores {
         &self.stores
     }
 
-    fn store_of(&self, log: LogId) -> Result<&DiskStore, ReadError> {
+    fn store_for_log(&self, log: LogId) -> Result<&DiskStore, LogReadError> {
         self.stores.get(log.dir().index()).ok_or_else(|| no_such_log(log))
     }
 }
 
-impl LogRead for DirStores {
-    fn logs(&self) -> Vec<LogInfo> {
+impl LogReader for MultiDirStore {
+    fn logs(&self) -> Vec<StoreLogSummary> {
         self.stores.iter().flat_map(DiskStore::logs).collect()
     }
 
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        self.store_of(log)?.read(log, from, max_bytes)
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
+        self.store_for_log(log)?.read(log, from, max_bytes)
     }
 
     fn scan(
@@ -218,8 +228,8 @@ impl LogRead for DirStores {
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
-        self.store_of(log)?.scan(log, from, visit)
+    ) -> Result<(), LogReadError> {
+        self.store_for_log(log)?.scan(log, from, visit)
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
@@ -245,11 +255,11 @@ impl LogRead for DirStores {
     }
 }
 
-impl LogStore for DirStores {
+impl LogStore for MultiDirStore {
     fn write(&mut self, op: StorageOp) {
         match op.dir() {
-            Some(dir) => self.write_in(dir.index(), op),
-            None => (0..self.stores.len()).for_each(|index| self.write_in(index, op.clone())),
+            Some(dir) => self.write_to_dir(dir.index(), op),
+            None => (0..self.stores.len()).for_each(|index| self.write_to_dir(index, op.clone())),
         }
     }
 }
@@ -262,12 +272,12 @@ mod tests {
     use std::sync::mpsc::{Receiver, channel};
     use std::time::Duration;
 
-    fn open(directory: &Path) -> (DirStores, Receiver<StoreEvent>) {
+    fn open(directory: &Path) -> (MultiDirStore, Receiver<StoreEvent>) {
         let (sender, events) = channel();
         let sender = Mutex::new(sender);
-        let notify: StoreListener = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
+        let notify: StoreEventCallback = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
         let options = StoreOptions { log_dirs: 3, ..StoreOptions::default() };
-        (DirStores::open(directory, &options, &notify).expect("opens"), events)
+        (MultiDirStore::open(directory, &options, &notify).expect("opens"), events)
     }
 
     fn await_seq(events: &Receiver<StoreEvent>, expected: u64) {
@@ -277,14 +287,14 @@ mod tests {
     }
 
     fn log_in(dir: u8) -> LogId {
-        LogId::new(LogDir(dir), u64::from(dir))
+        LogId::new(LogDirNumber(dir), u64::from(dir))
     }
 
-    fn write_everywhere(store: &mut DirStores) {
+    fn write_everywhere(store: &mut MultiDirStore) {
         for dir in 1..=3 {
             let (log, partition) = (log_in(dir), PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir)));
             store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
-            let batch = BatchBuilder::new().value(1, &[dir]).build().expect("a batch");
+            let batch = BatchBuilder::new().with_value(1, &[dir]).build().expect("a batch");
             store.write(StorageOp::Append { log, batch });
             store.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from(vec![dir]) });
         }
@@ -292,7 +302,7 @@ mod tests {
 
     #[test]
     fn a_step_is_persisted_when_every_directory_has_it() {
-        let mut progress = PersistProgress { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
+        let mut progress = DirPersistTracker { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
         assert_eq!((progress.mark_persisted(1, 2), progress.mark_persisted(0, 1)), (None, Some(1)));
         assert_eq!(
             (progress.mark_persisted(0, 2), progress.mark_persisted(1, 3), progress.mark_persisted(1, 3)),
@@ -316,7 +326,7 @@ mod tests {
             assert_eq!(store.meta(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
             assert_eq!(store.stores[index].logs().len(), 1, "the others do not have it");
         }
-        assert_eq!(StoreLosses::read(&store), StoreLosses::default());
+        assert_eq!(StoreDataLoss::read(&store), StoreDataLoss::default());
         store.close().expect("closes");
         assert!(open(directory.path()).0.was_clean());
     }
@@ -330,9 +340,9 @@ mod tests {
             await_seq(&events, 1);
         }
         store.close().expect("closes");
-        std::fs::remove_dir_all(log_dir_path(directory.path(), LogDir(2))).expect("removed");
+        std::fs::remove_dir_all(log_dir_path(directory.path(), LogDirNumber(2))).expect("removed");
         let (store, _notes) = open(directory.path());
-        let reason = StoreLosses::read(&store).everything.expect("a loss");
+        let reason = StoreDataLoss::read(&store).everything.expect("a loss");
         assert!(reason.contains("log directory 2"), "{reason}");
         assert_eq!(store.logs().len(), 2);
     }

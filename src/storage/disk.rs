@@ -7,20 +7,20 @@
 //! Not here: the threads (`storage_thread.rs`).
 
 use crate::backlog::{Journal, SyncScope};
-use crate::faults::StoreShared;
+use crate::faults::DiskStoreShared;
 use crate::full_segment::op_bytes;
 use crate::memory::no_such_log;
-use crate::overlay::LogPiece;
+use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
-use crate::tail::{CachedLog, SpilledBatch, StoreCache, collect_within, visit_headers};
+use crate::tail::{CachedLog, EvictedBatch, StoreCache, collect_up_to, visit_headers};
 use crate::{
-    CrashKind, DiskControl, Durability, OpNumber, StoreError, StoreListener, StoreOptions, batch_bytes,
+    CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_bytes,
     lock_unpoisoned, panic_message,
 };
 use bytes::Bytes;
-use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
 use std::io;
@@ -36,26 +36,26 @@ use std::thread::JoinHandle;
 const INLINE_BYTES: u64 = 32 * 1024;
 /// ... while no more than this waits for a flush: with more, the disk is busy and a write may have to wait for it.
 const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
-/// The most room that is kept for followers while clients wait, in bytes.
+/// The most capacity that is reserved for followers while clients wait, in bytes.
 const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
 
 /// A broker's store with files.
 pub struct DiskStore {
     directory: PathBuf,
     options: StoreOptions,
-    tail: StoreCache,
-    last_op: OpNumber,
+    cache: StoreCache,
+    last_op: WriteSeq,
     /// Bytes of batches written since the store was opened.
     written_bytes: u64,
     /// Writes since the last persist.
     unpersisted: Vec<StorageOp>,
     was_clean: bool,
-    tables: Arc<LogDatabase>,
-    shared: Arc<StoreShared>,
+    database: Arc<LogDatabase>,
+    shared: Arc<DiskStoreShared>,
     journal: Arc<Mutex<Journal>>,
     jobs: Sender<JournalJob>,
     threads: Vec<JoinHandle<()>>,
-    notify: StoreListener,
+    notify: StoreEventCallback,
 }
 
 impl DiskStore {
@@ -63,19 +63,20 @@ impl DiskStore {
     ///
     /// # Errors
     /// If it cannot be read, or is in use.
-    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<DiskStore, StoreError> {
+    pub fn open(directory: &Path, options: StoreOptions, notify: StoreEventCallback) -> Result<DiskStore, StoreError> {
         let recovered = recovery::recover(directory, &options)?;
-        let RecoveredStore { tables, rows, flushed_op, tail, waiting, last_of_logs, locations, .. } = recovered;
+        let RecoveredStore { tables: database, rows, flushed_op, cache, waiting, last_op_by_log, locations, .. } =
+            recovered;
         let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
-        let shared = Arc::new(StoreShared::new(locations));
+        let shared = Arc::new(DiskStoreShared::new(locations));
         shared.flushed_op.store(flushed_op, Ordering::Release);
         // Recovery has synced what may have been acknowledged.
         shared.synced_op.store(last_op, Ordering::Release);
         shared.journaled_op.store(last_op, Ordering::Release);
-        let tables = Arc::new(tables);
+        let database = Arc::new(database);
         let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
         shared.journaled_bytes.store(written_bytes, Ordering::Release);
-        let journal = Journal::new(directory.to_owned(), current, generation, waiting, last_op, last_of_logs);
+        let journal = Journal::new(directory.to_owned(), current, generation, waiting, last_op, last_op_by_log);
         let journal = Arc::new(Mutex::new(journal));
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();
@@ -91,7 +92,7 @@ impl DiskStore {
         let flusher = FlushThread {
             tasks: tasks_receiver,
             jobs: jobs.clone(),
-            tables: Arc::clone(&tables),
+            database: Arc::clone(&database),
             rows,
             shared: Arc::clone(&shared),
             notify: Arc::clone(&notify),
@@ -100,7 +101,7 @@ impl DiskStore {
             let (shared, notify, jobs) = (Arc::clone(&shared), Arc::clone(&notify), jobs.clone());
             let guarded = move || {
                 if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
-                    shared.fail(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
+                    shared.mark_failed(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
                     // This ends the wait for a flush.
                     drop(jobs.send(JournalJob::Flushed(Vec::new())));
                 }
@@ -113,12 +114,12 @@ impl DiskStore {
         Ok(DiskStore {
             directory: directory.to_owned(),
             options,
-            tail,
+            cache,
             last_op,
             written_bytes,
             unpersisted: Vec::new(),
             was_clean,
-            tables,
+            database,
             shared,
             journal,
             jobs,
@@ -128,19 +129,19 @@ impl DiskStore {
     }
 
     /// Gives the journal everything written since the last call. True if it is safe already; otherwise
-    /// `StoreNote::Persisted { seq }` follows.
+    /// `StoreEvent::Persisted { seq }` follows.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        self.tail.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
-        if self.tail.needs_flush() {
+        self.cache.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
+        if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
         }
         let ops = match self.persist_inline(ops, sync) {
             Ok(is_safe) => return is_safe,
             Err(ops) => ops,
         };
-        self.shared.outstanding.fetch_add(1, Ordering::AcqRel);
+        self.shared.pending_groups.fetch_add(1, Ordering::AcqRel);
         // The thread ends only with this store.
         drop(self.jobs.send(JournalJob::Group { ops, seq, sync }));
         false
@@ -151,18 +152,18 @@ impl DiskStore {
         let must_wait = sync || self.options.durability == Durability::Sync || self.shared.is_slow();
         if must_wait
             || self.shared.has_failed()
-            || self.shared.outstanding.load(Ordering::Acquire) > 0
+            || self.shared.pending_groups.load(Ordering::Acquire) > 0
             || ops.iter().map(op_bytes).sum::<u64>() > INLINE_BYTES
         {
             return Err(ops);
         }
         let Ok(mut journal) = self.journal.try_lock() else { return Err(ops) };
-        if journal.waiting_bytes() > INLINE_BACKLOG_BYTES {
+        if journal.unflushed_bytes() > INLINE_BACKLOG_BYTES {
             return Err(ops);
         }
         let begins = journal.may_idle();
         let written = journal.append(ops, SyncScope::Nothing, &self.options, &self.shared);
-        let is_due = journal.waiting_bytes() >= self.options.backlog_bytes;
+        let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
         drop(journal);
         match written {
             Ok(()) => {
@@ -172,7 +173,7 @@ impl DiskStore {
                 Ok(true)
             }
             Err(error) => {
-                self.shared.fail(&format!("journal: {error}"), &self.notify);
+                self.shared.mark_failed(&format!("journal: {error}"), &self.notify);
                 Ok(false)
             }
         }
@@ -190,7 +191,7 @@ impl DiskStore {
     }
 
     /// A new log directory has lost nothing: it counts as cleanly closed.
-    pub fn set_clean(&mut self) {
+    pub fn mark_clean_shutdown(&mut self) {
         self.was_clean = true;
     }
 
@@ -200,11 +201,11 @@ impl DiskStore {
     /// If the disk has failed; the store is as after a crash then.
     pub fn close(mut self) -> Result<(), StoreError> {
         drop(self.jobs.send(JournalJob::Stop { orderly: true }));
-        self.join();
+        self.join_threads();
         if let Some(reason) = self.shared.failure() {
             return Err(StoreError::Failed { reason });
         }
-        recovery::set_clean_mark(&self.directory, self.last_op)
+        recovery::write_clean_marker(&self.directory, self.last_op)
             .map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
 
@@ -213,11 +214,11 @@ impl DiskStore {
     ///
     /// # Errors
     /// If the files cannot be truncated.
-    pub fn crash(mut self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
-        self.shared.abandon();
+    pub fn crash(mut self, kind: CrashKind) -> Result<Vec<StoreLogSummary>, StoreError> {
+        self.shared.simulate_kill();
         drop(self.jobs.send(JournalJob::Stop { orderly: false }));
-        self.join();
-        let left = match how {
+        self.join_threads();
+        let left = match kind {
             CrashKind::Kill => self.shared.journaled_op.load(Ordering::Acquire),
             CrashKind::PowerLoss => {
                 let failed = |error| StoreError::Io { path: self.directory.clone(), error };
@@ -229,15 +230,15 @@ impl DiskStore {
                 let unsynced: Vec<_> = segments.filter(|segment| segment.next_op() > synced + 1).collect();
                 // The newest first, so that a kill meanwhile leaves no gap.
                 for segment in unsynced.into_iter().rev() {
-                    segment.lose_power().map_err(failed)?;
+                    segment.simulate_power_loss().map_err(failed)?;
                 }
                 synced
             }
         };
-        Ok(self.tail.infos_at(left))
+        Ok(self.cache.log_infos_at(left))
     }
 
-    fn join(&mut self) {
+    fn join_threads(&mut self) {
         for thread in self.threads.drain(..) {
             // A panic was already reported; the store is as after a crash.
             drop(thread.join());
@@ -245,18 +246,22 @@ impl DiskStore {
     }
 
     /// The end offset that survives a power loss.
-    pub fn synced_up_to(&self, log: LogId) -> Option<i64> {
-        Some(self.tail.log(log)?.end_at(self.shared.synced_op.load(Ordering::Acquire)))
+    pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
+        Some(self.cache.log(log)?.end_offset_at(self.shared.synced_op.load(Ordering::Acquire)))
     }
 
     /// The same for every log.
-    pub fn synced_infos(&self) -> Vec<LogInfo> {
-        self.tail.infos_at(self.shared.synced_op.load(Ordering::Acquire))
+    pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_infos_at(self.shared.synced_op.load(Ordering::Acquire))
     }
 
     /// Faults and metrics, for other threads than the broker's.
-    pub fn control(&self) -> DiskControl {
-        DiskControl { shared: Arc::clone(&self.shared), tables: Arc::clone(&self.tables), jobs: self.jobs.clone() }
+    pub fn control(&self) -> DiskFaultControl {
+        DiskFaultControl {
+            shared: Arc::clone(&self.shared),
+            tables: Arc::clone(&self.database),
+            jobs: self.jobs.clone(),
+        }
     }
 
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
@@ -277,7 +282,7 @@ impl DiskStore {
     }
 
     fn capacity_bytes(&self) -> u64 {
-        self.options.tail_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
+        self.options.max_unflushed_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
     }
 
     fn has_capacity_within(&self, limit: u64) -> bool {
@@ -296,21 +301,21 @@ impl DiskStore {
         self.written_bytes.saturating_sub(self.shared.flushed_bytes.load(Ordering::Acquire))
     }
 
-    /// Adds the batches of a log that end within an offset range and are not in memory, as [`Tables::read`] does.
+    /// Adds the batches of a log that end within an offset range and are not in memory, as [`LogDatabase::read`] does.
     fn read_cold(
         &self,
         log: LogId,
-        found: &CachedLog,
+        cached: &CachedLog,
         range: &Range<i64>,
         max_bytes: usize,
         into: &mut Vec<Batch>,
     ) -> Result<bool, DatabaseError> {
-        let flushed = range.start..range.end.min(found.cold_end);
-        if !flushed.is_empty() && !self.tables.read(log, flushed, max_bytes, into)? {
+        let flushed = range.start..range.end.min(cached.cold_end);
+        if !flushed.is_empty() && !self.database.read(log, flushed, max_bytes, into)? {
             return Ok(false);
         }
         let mut taken: usize = into.iter().map(Batch::size).sum();
-        for spilled in found.spilled_in(range) {
+        for spilled in cached.evicted_in(range) {
             let size = usize::try_from(spilled.size).expect("a size in memory");
             taken = taken.saturating_add(size);
             if taken > max_bytes && !into.is_empty() {
@@ -319,7 +324,7 @@ impl DiskStore {
             match self.shared.locations.read(spilled.op, size).map_err(journal_error)? {
                 Some(bytes) => into.push(parse_spilled(spilled, &bytes)?),
                 // It was flushed meanwhile.
-                None => drop(self.tables.read(log, offsets_of(spilled), usize::MAX, into)?),
+                None => drop(self.database.read(log, offset_range(spilled), usize::MAX, into)?),
             }
         }
         Ok(true)
@@ -329,24 +334,24 @@ impl DiskStore {
     fn scan_cold(
         &self,
         log: LogId,
-        found: &CachedLog,
+        cached: &CachedLog,
         range: &Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, DatabaseError> {
-        let flushed = range.start..range.end.min(found.cold_end);
-        if !flushed.is_empty() && self.tables.scan(log, flushed, visit)?.is_break() {
+        let flushed = range.start..range.end.min(cached.cold_end);
+        if !flushed.is_empty() && self.database.scan(log, flushed, visit)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }
-        for spilled in found.spilled_in(range) {
+        for spilled in cached.evicted_in(range) {
             let broke = match self.shared.locations.read(spilled.op, HEADER_SIZE).map_err(journal_error)? {
                 Some(bytes) => {
                     let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
                     if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
-                        return Err(DatabaseError::Hole(offsets_of(spilled)));
+                        return Err(DatabaseError::Hole(offset_range(spilled)));
                     }
                     visit(&header)
                 }
-                None => self.tables.scan(log, offsets_of(spilled), visit)?,
+                None => self.database.scan(log, offset_range(spilled), visit)?,
             };
             if broke.is_break() {
                 return Ok(broke);
@@ -360,41 +365,41 @@ impl Drop for DiskStore {
     /// As the end of the process: what is journaled stays, nothing more is written.
     fn drop(&mut self) {
         if !self.threads.is_empty() {
-            self.shared.abandon();
+            self.shared.simulate_kill();
             drop(self.jobs.send(JournalJob::Stop { orderly: false }));
-            self.join();
+            self.join_threads();
         }
     }
 }
 
 impl DiskStore {
-    fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
-        let from = from.max(found.extent.start);
+    fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
+        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let from = from.max(found.bounds.start);
         let mut batches = Vec::new();
-        if found.is_cold_at(from) {
-            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.pieces(from..found.hot_start) {
+        if found.is_uncached_at(from) {
+            self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
+            for piece in found.overlay.read_sources(from..found.hot_start) {
                 let complete = match piece {
-                    LogPiece::Cold(range) => self.read_cold(log, found, &range, max_bytes, &mut batches),
-                    LogPiece::Overlay(run) => Ok(collect_within(run.iter(), max_bytes, &mut batches)),
+                    LogReadSource::Cold(range) => self.read_cold(log, found, &range, max_bytes, &mut batches),
+                    LogReadSource::Overlay(run) => Ok(collect_up_to(run.iter(), max_bytes, &mut batches)),
                 };
                 if !complete.map_err(|error| read_error(log, &error))? {
                     return Ok(batches);
                 }
             }
         }
-        collect_within(found.hot_from(from), max_bytes, &mut batches);
+        collect_up_to(found.cached_from(from), max_bytes, &mut batches);
         Ok(batches)
     }
 }
 
-impl LogRead for DiskStore {
-    fn logs(&self) -> Vec<LogInfo> {
-        self.tail.infos()
+impl LogReader for DiskStore {
+    fn logs(&self) -> Vec<StoreLogSummary> {
+        self.cache.log_infos()
     }
 
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let batches = self.read_batches(log, from, max_bytes)?;
         self.shared.read_bytes.fetch_add(batches.iter().map(batch_bytes).sum(), Ordering::Relaxed);
         Ok(batches)
@@ -405,31 +410,31 @@ impl LogRead for DiskStore {
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
-        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
-        let from = from.max(found.extent.start);
-        if found.is_cold_at(from) {
-            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.pieces(from..found.hot_start) {
+    ) -> Result<(), LogReadError> {
+        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let from = from.max(found.bounds.start);
+        if found.is_uncached_at(from) {
+            self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
+            for piece in found.overlay.read_sources(from..found.hot_start) {
                 let broke = match piece {
-                    LogPiece::Cold(range) => self.scan_cold(log, found, &range, visit),
-                    LogPiece::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
+                    LogReadSource::Cold(range) => self.scan_cold(log, found, &range, visit),
+                    LogReadSource::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
                 };
                 if broke.map_err(|error| read_error(log, &error))?.is_break() {
                     return Ok(());
                 }
             }
         }
-        let _ = visit_headers(found.hot_from(from), visit);
+        let _ = visit_headers(found.cached_from(from), visit);
         Ok(())
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
-        self.tail.meta(key)
+        self.cache.meta(key)
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        self.tail.meta_keys(prefix)
+        self.cache.meta_keys(prefix)
     }
 
     fn has_capacity(&self) -> bool {
@@ -445,36 +450,36 @@ impl LogStore for DiskStore {
     fn write(&mut self, op: StorageOp) {
         self.last_op += 1;
         self.written_bytes += op_bytes(&op);
-        self.tail.apply(&op, self.last_op);
+        self.cache.apply(&op, self.last_op);
         if let Some(log) = op.log() {
-            self.shared.starts.record(&op, self.last_op, self.tail.log(log));
+            self.shared.start_offsets.record(&op, self.last_op, self.cache.log(log));
         }
         self.unpersisted.push(op);
     }
 }
 
-fn offsets_of(spilled: &SpilledBatch) -> Range<i64> {
+fn offset_range(spilled: &EvictedBatch) -> Range<i64> {
     spilled.base_offset..spilled.next_offset
 }
 
 /// The batch at a place in the journal, if it is the expected one.
-fn parse_spilled(spilled: &SpilledBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
+fn parse_spilled(spilled: &EvictedBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
         batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
     });
-    batch.ok_or_else(|| DatabaseError::Hole(offsets_of(spilled)))
+    batch.ok_or_else(|| DatabaseError::Hole(offset_range(spilled)))
 }
 
 fn journal_error(error: io::Error) -> DatabaseError {
     DatabaseError::Redb(redb::Error::Io(error))
 }
 
-fn read_error(log: LogId, error: &DatabaseError) -> ReadError {
+fn read_error(log: LogId, error: &DatabaseError) -> LogReadError {
     let damaged = match error {
         DatabaseError::Hole(offsets) => Some(offsets.clone()),
         DatabaseError::Redb(_) | DatabaseError::Damaged(_) => None,
     };
-    ReadError { log, reason: error.to_string(), damaged }
+    LogReadError { log, reason: error.to_string(), damaged }
 }
 
 #[cfg(test)]
@@ -508,7 +513,7 @@ mod tests {
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
         for seq in 1..=3 {
-            let mut batch = BatchBuilder::new().value(1, &[7; 1_000]).build().expect("a batch");
+            let mut batch = BatchBuilder::new().with_value(1, &[7; 1_000]).build().expect("a batch");
             batch.header.base_offset = i64::try_from(seq).expect("small") - 1;
             store.write(StorageOp::Append { log, batch });
             if !store.persist(seq, false) {

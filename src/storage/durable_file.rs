@@ -63,18 +63,18 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let (file, copy) = (FileContent::read(path)?, FileContent::read(&copy_path(path))?);
+    let (file, copy) = (CheckedContent::read(path)?, CheckedContent::read(&copy_path(path))?);
     let exists = file.exists() || copy.exists();
     match (file, copy) {
-        (FileContent::Valid(value), _) | (_, FileContent::Valid(value)) | (FileContent::Unchecked(value), _) => {
-            Ok(Some(value))
-        }
+        (CheckedContent::Valid(value), _)
+        | (_, CheckedContent::Valid(value))
+        | (CheckedContent::Unchecked(value), _) => Ok(Some(value)),
         _ if !exists => Ok(None),
         _ => Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged, and so is its copy")),
     }
 }
 
-enum FileContent<T> {
+enum CheckedContent<T> {
     /// Its checksum is correct.
     Valid(T),
     /// It has no checksum, but is valid.
@@ -83,27 +83,27 @@ enum FileContent<T> {
     Missing,
 }
 
-impl<T: DeserializeOwned> FileContent<T> {
-    fn read(path: &Path) -> io::Result<FileContent<T>> {
+impl<T: DeserializeOwned> CheckedContent<T> {
+    fn read(path: &Path) -> io::Result<CheckedContent<T>> {
         let bytes = match std::fs::read(path) {
             Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(FileContent::Missing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(CheckedContent::Missing),
             Err(error) => return Err(error),
         };
         let text = String::from_utf8_lossy(&bytes);
-        let Ok(value) = serde_json::from_str(&text) else { return Ok(FileContent::Damaged) };
+        let Ok(value) = serde_json::from_str(&text) else { return Ok(CheckedContent::Damaged) };
         let checked = text.strip_prefix(CHECKSUM_PREFIX).and_then(|rest| rest.split_once(CHECKSUM_SUFFIX));
         Ok(match checked {
             Some((sum, rest)) if format!("{:08x}", crc32c::crc32c(rest.trim_end().as_bytes())) == sum => {
-                FileContent::Valid(value)
+                CheckedContent::Valid(value)
             }
-            Some(_) => FileContent::Damaged,
-            None => FileContent::Unchecked(value),
+            Some(_) => CheckedContent::Damaged,
+            None => CheckedContent::Unchecked(value),
         })
     }
 
     fn exists(&self) -> bool {
-        !matches!(self, FileContent::Missing)
+        !matches!(self, CheckedContent::Missing)
     }
 }
 
@@ -119,17 +119,17 @@ mod tests {
     use serde::Deserialize;
 
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    struct Card {
+    struct TestValue {
         number: u32,
         name: String,
     }
 
     #[test]
-    fn one_of_two_is_enough() {
+    fn one_intact_copy_is_enough() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("card.json");
-        assert_eq!(read_json::<Card>(&path).expect("readable"), None);
-        let card = Card { number: 7, name: "orders".to_owned() };
+        assert_eq!(read_json::<TestValue>(&path).expect("readable"), None);
+        let card = TestValue { number: 7, name: "orders".to_owned() };
         write_json(&path, &card).expect("written");
         let intact = std::fs::read(&path).expect("there");
         for damaged in [path.clone(), copy_path(&path)] {
@@ -145,7 +145,7 @@ mod tests {
         }
         std::fs::write(&path, "").expect("written");
         std::fs::write(copy_path(&path), "").expect("written");
-        assert_eq!(read_json::<Card>(&path).expect_err("both are damaged").kind(), io::ErrorKind::InvalidData);
+        assert_eq!(read_json::<TestValue>(&path).expect_err("both are damaged").kind(), io::ErrorKind::InvalidData);
     }
 
     #[test]
@@ -153,6 +153,6 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("card.json");
         std::fs::write(&path, r#"{"number":7,"name":"orders"}"#).expect("written");
-        assert_eq!(read_json::<Card>(&path).expect("readable").expect("there").number, 7);
+        assert_eq!(read_json::<TestValue>(&path).expect("readable").expect("there").number, 7);
     }
 }

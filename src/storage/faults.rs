@@ -7,12 +7,12 @@
 //! Not here: the broker's reaction to a failed store.
 
 use crate::files::DataFile;
-use crate::flush::LogRow;
-use crate::journal::{Segment, SegmentHead, SegmentReplay, WriteLocations};
+use crate::flush::StoredLogInfo;
+use crate::journal::{JournalIndex, JournalSegment, ParsedSegment, SegmentHeader};
 use crate::recovery::{DATABASE_FILE, segment_paths};
 use crate::redb::LogDatabase;
-use crate::start_offsets::StartOffsets;
-use crate::{OpNumber, StoreError, StoreEvent, StoreListener, StoreOptions, dirs, lock_unpoisoned};
+use crate::start_offsets::LogStartTracker;
+use crate::{StoreError, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::io;
 use std::path::Path;
@@ -22,7 +22,7 @@ use std::time::Duration;
 
 /// What a store's threads and its owner share.
 #[derive(Debug, Default)]
-pub struct StoreShared {
+pub struct DiskStoreShared {
     /// The last write that is in the journal.
     pub journaled_op: AtomicU64,
     /// The last write that survives a power loss.
@@ -35,9 +35,9 @@ pub struct StoreShared {
     pub flushed_bytes: AtomicU64,
     /// Flushes done since the store was opened.
     pub flushes: AtomicU64,
-    /// Groups given to the journal's thread and not yet answered.
-    pub outstanding: AtomicU64,
-    /// Whether the broker waits for room.
+    /// Groups given to the journal's thread and not yet completed.
+    pub pending_groups: AtomicU64,
+    /// Whether the broker waits for capacity.
     pub awaits_capacity: AtomicBool,
     /// Waiting writes have to be flushed, even if the broker is busy.
     pub flush_requested: AtomicBool,
@@ -48,12 +48,12 @@ pub struct StoreShared {
     /// Bytes of batches that were read since the last check.
     pub read_bytes: AtomicU64,
     /// Where the journal has the waiting writes.
-    pub locations: WriteLocations,
+    pub locations: JournalIndex,
     /// New log start offsets.
-    pub starts: StartOffsets,
+    pub start_offsets: LogStartTracker,
     /// Segments that are being flushed.
-    pub flushing: Mutex<Vec<Segment>>,
-    abandoned: AtomicBool,
+    pub flushing: Mutex<Vec<JournalSegment>>,
+    killed: AtomicBool,
     failed: Mutex<Option<String>>,
     has_failed: AtomicBool,
     delay_ms: AtomicU64,
@@ -61,10 +61,10 @@ pub struct StoreShared {
     is_failing: AtomicBool,
 }
 
-impl StoreShared {
+impl DiskStoreShared {
     /// The state over a journal that already has writes.
-    pub fn new(locations: WriteLocations) -> StoreShared {
-        StoreShared { locations, capacity_bytes: AtomicU64::new(u64::MAX), ..StoreShared::default() }
+    pub fn new(locations: JournalIndex) -> DiskStoreShared {
+        DiskStoreShared { locations, capacity_bytes: AtomicU64::new(u64::MAX), ..DiskStoreShared::default() }
     }
 
     /// Whether the disk has failed.
@@ -77,9 +77,9 @@ impl StoreShared {
         lock_unpoisoned(&self.failed).clone()
     }
 
-    /// Notes that the disk has failed, and reports it once.
-    pub fn fail(&self, reason: &str, notify: &StoreListener) {
-        if self.is_abandoned() || self.has_failed.swap(true, Ordering::AcqRel) {
+    /// Records that the disk has failed, and reports it once.
+    pub fn mark_failed(&self, reason: &str, notify: &StoreEventCallback) {
+        if self.is_killed() || self.has_failed.swap(true, Ordering::AcqRel) {
             return;
         }
         *lock_unpoisoned(&self.failed) = Some(reason.to_owned());
@@ -87,17 +87,17 @@ impl StoreShared {
     }
 
     /// Simulates the end of the process: nothing more is written.
-    pub fn abandon(&self) {
-        self.abandoned.store(true, Ordering::Release);
+    pub fn simulate_kill(&self) {
+        self.killed.store(true, Ordering::Release);
     }
 
     /// Whether the process "has ended".
-    pub fn is_abandoned(&self) -> bool {
-        self.abandoned.load(Ordering::Acquire)
+    pub fn is_killed(&self) -> bool {
+        self.killed.load(Ordering::Acquire)
     }
 
     /// Sleeps as long as the disk is slow; not on the broker's thread.
-    pub fn wait_slow_disk(&self) {
+    pub fn sleep_injected_delay(&self) {
         let delay_ms = self.delay_ms.load(Ordering::Relaxed);
         if delay_ms > 0 {
             std::thread::sleep(Duration::from_millis(delay_ms));
@@ -111,19 +111,19 @@ impl StoreShared {
 
     /// # Errors
     /// If the disk is full or fails (faults).
-    pub fn check_writes(&self) -> io::Result<()> {
-        self.check_reads()?;
+    pub fn check_write_fault(&self) -> io::Result<()> {
+        self.check_read_fault()?;
         if self.is_full.load(Ordering::Relaxed) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
     /// # Errors
     /// If the disk fails (a fault).
-    pub fn check_reads(&self) -> io::Result<()> {
+    pub fn check_read_fault(&self) -> io::Result<()> {
         if self.is_failing.load(Ordering::Relaxed) { Err(io::Error::other("the disk fails")) } else { Ok(()) }
     }
 
     /// A flush is done.
-    pub fn on_flushed(&self, last_op: OpNumber, bytes: u64, notify: &StoreListener) {
+    pub fn on_flushed(&self, last_op: WriteSeq, bytes: u64, notify: &StoreEventCallback) {
         self.flushed_op.store(last_op, Ordering::Release);
         self.synced_op.fetch_max(last_op, Ordering::AcqRel);
         self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
@@ -133,7 +133,7 @@ impl StoreShared {
     }
 
     /// Notifies a broker that waits for capacity.
-    pub fn notify_capacity(&self, notify: &StoreListener) {
+    pub fn notify_capacity(&self, notify: &StoreEventCallback) {
         if self.awaits_capacity.swap(false, Ordering::SeqCst) {
             notify(StoreEvent::HasCapacity);
         }
@@ -162,17 +162,17 @@ impl StoreShared {
 /// The disk's error.
 pub fn corrupt_tail(directory: &Path) -> io::Result<bool> {
     for folder in dirs::existing_dirs(directory) {
-        if corrupt_newest(&folder)? {
+        if corrupt_newest_record(&folder)? {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-fn corrupt_newest(directory: &Path) -> io::Result<bool> {
+fn corrupt_newest_record(directory: &Path) -> io::Result<bool> {
     let mut heads = Vec::new();
     for path in segment_paths(directory)? {
-        heads.extend(SegmentHead::read(&path).map_err(io::Error::other)?);
+        heads.extend(SegmentHeader::read(&path).map_err(io::Error::other)?);
     }
     heads.sort_unstable_by_key(|head| head.generation);
     // The newest may hold nothing yet; together they may hold more than the memory does.
@@ -186,7 +186,7 @@ fn corrupt_newest(directory: &Path) -> io::Result<bool> {
 
 /// A flushed batch that was damaged.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DamagedBatch {
+pub struct CorruptedBatch {
     /// Its topic's name.
     pub topic: String,
     pub partition: i32,
@@ -203,7 +203,7 @@ pub fn corrupt_flushed(
     directory: &Path,
     partition: Option<PartitionId>,
     offset: Option<i64>,
-) -> Result<Option<DamagedBatch>, StoreError> {
+) -> Result<Option<CorruptedBatch>, StoreError> {
     for folder in dirs::existing_dirs(directory) {
         if let Some(damaged) = corrupt_flushed_in(&folder, partition, offset)? {
             return Ok(Some(damaged));
@@ -216,19 +216,19 @@ fn corrupt_flushed_in(
     directory: &Path,
     partition: Option<PartitionId>,
     offset: Option<i64>,
-) -> Result<Option<DamagedBatch>, StoreError> {
+) -> Result<Option<CorruptedBatch>, StoreError> {
     let path = directory.join(DATABASE_FILE);
     let failed = |error| StoreError::Database { path: path.clone(), error };
     let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
-    let rows = tables.load().map_err(failed)?.rows;
-    let is_target = |row: &LogRow| match partition {
+    let rows = tables.load_metadata().map_err(failed)?.rows;
+    let is_target = |row: &StoredLogInfo| match partition {
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
     };
     let target = rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
     let Some((log, row)) = target else { return Ok(None) };
-    let damaged = tables.corrupt(log, offset).map_err(failed)?;
-    Ok(damaged.map(|base_offset| DamagedBatch { topic: row.topic, partition: row.partition.partition, base_offset }))
+    let damaged = tables.corrupt_batch(log, offset).map_err(failed)?;
+    Ok(damaged.map(|base_offset| CorruptedBatch { topic: row.topic, partition: row.partition.partition, base_offset }))
 }
 
 /// Changes the last byte of the last record of a segment.
@@ -245,7 +245,7 @@ pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
 }
 
 /// Reads a segment, if it has records.
-fn read_segment(path: &Path) -> io::Result<Option<SegmentReplay>> {
-    let replay = SegmentReplay::read(path).map_err(io::Error::other)?;
+fn read_segment(path: &Path) -> io::Result<Option<ParsedSegment>> {
+    let replay = ParsedSegment::read(path).map_err(io::Error::other)?;
     Ok(replay.filter(|replay| !replay.records.is_empty()))
 }

@@ -1,4 +1,4 @@
-//! The calls that change a file of a data folder. The process can end after each of them, so [`observe`] lets tests check
+//! The calls that change a file of a data folder. The process can end after each of them, so [`observe_changes`] lets tests check
 //! every state that a kill can leave.
 //!
 //! Invariants: new files and folders are for their owner only, because logs have SCRAM keys and delegation tokens. Other
@@ -14,30 +14,30 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 /// The permission bits of a file's group and of other users.
 const GROUP_AND_OTHERS: u32 = 0o077;
 
-type Observer = Arc<Mutex<dyn FnMut() + Send>>;
+type FileChangeObserver = Arc<Mutex<dyn FnMut() + Send>>;
 
 /// The observed folders. Empty outside tests.
-static OBSERVERS: RwLock<Vec<(PathBuf, Observer)>> = RwLock::new(Vec::new());
+static OBSERVERS: RwLock<Vec<(PathBuf, FileChangeObserver)>> = RwLock::new(Vec::new());
 
 /// Ends the observation of a folder when it is dropped.
 #[derive(Debug)]
-pub struct ObserverGuard(PathBuf);
+pub struct FileObserverGuard(PathBuf);
 
 /// Calls `observer` after each change below a folder. No other change begins there until it returns.
-pub fn observe(folder: &Path, observer: impl FnMut() + Send + 'static) -> ObserverGuard {
-    let observer: Observer = Arc::new(Mutex::new(observer));
+pub fn observe_changes(folder: &Path, observer: impl FnMut() + Send + 'static) -> FileObserverGuard {
+    let observer: FileChangeObserver = Arc::new(Mutex::new(observer));
     OBSERVERS.write().unwrap_or_else(PoisonError::into_inner).push((folder.to_owned(), observer));
-    ObserverGuard(folder.to_owned())
+    FileObserverGuard(folder.to_owned())
 }
 
-impl Drop for ObserverGuard {
+impl Drop for FileObserverGuard {
     fn drop(&mut self) {
         OBSERVERS.write().unwrap_or_else(PoisonError::into_inner).retain(|(folder, _)| *folder != self.0);
     }
 }
 
 /// Runs one call that changes the file or folder at `path`.
-pub(super) fn change<T>(path: &Path, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+pub(super) fn run_observed<T>(path: &Path, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let observers = OBSERVERS.read().unwrap_or_else(PoisonError::into_inner);
     let observer = observers.iter().find(|(folder, _)| path.starts_with(folder)).map(|(_, found)| Arc::clone(found));
     drop(observers);
@@ -58,12 +58,12 @@ pub struct DataFile {
 impl DataFile {
     /// Opens a file that exists.
     pub fn open(path: &Path) -> io::Result<DataFile> {
-        Ok(DataFile { file: options().open(path)?, path: path.to_owned() })
+        Ok(DataFile { file: owner_only_options().open(path)?, path: path.to_owned() })
     }
 
     /// Opens a file, or creates an empty one.
     pub fn open_or_create(path: &Path) -> io::Result<DataFile> {
-        let file = change(path, || options().create(true).open(path))?;
+        let file = run_observed(path, || owner_only_options().create(true).open(path))?;
         Ok(DataFile { file, path: path.to_owned() })
     }
 
@@ -80,35 +80,35 @@ impl DataFile {
     }
 
     /// Runs one call that changes the file.
-    pub fn change<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
-        change(&self.path, || call(&self.file))
+    pub fn run_observed<T>(&self, call: impl FnOnce(&File) -> io::Result<T>) -> io::Result<T> {
+        run_observed(&self.path, || call(&self.file))
     }
 
     /// Writes bytes at a position. A kill can interrupt it at the end of a page.
     pub fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.change(|file| file.write_all_at(bytes, position))
+        self.run_observed(|file| file.write_all_at(bytes, position))
     }
 
     /// Truncates the file, or extends it with zeros.
     pub fn set_len(&self, length: u64) -> io::Result<()> {
-        self.change(|file| file.set_len(length))
+        self.run_observed(|file| file.set_len(length))
     }
 }
 
-fn options() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).mode(0o600);
-    options
+fn owner_only_options() -> OpenOptions {
+    let mut open_options = OpenOptions::new();
+    open_options.read(true).write(true).mode(0o600);
+    open_options
 }
 
 /// Renames a file, and replaces one that has the new name.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    change(to, || fs::rename(from, to))
+    run_observed(to, || fs::rename(from, to))
 }
 
 /// Removes a file, if it exists.
 pub fn remove_file(path: &Path) -> io::Result<()> {
-    match change(path, || fs::remove_file(path)) {
+    match run_observed(path, || fs::remove_file(path)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
     }
@@ -117,12 +117,12 @@ pub fn remove_file(path: &Path) -> io::Result<()> {
 /// Removes a file or a folder with its content, if it exists. Does not follow links. A kill can leave any part of a folder.
 pub fn remove_all(path: &Path) -> io::Result<()> {
     let is_folder = path.symlink_metadata().is_ok_and(|found| found.is_dir());
-    if is_folder { change(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
+    if is_folder { run_observed(path, || fs::remove_dir_all(path)) } else { remove_file(path) }
 }
 
 /// Creates a folder and the folders above it, if they are missing.
 pub fn create_folder(path: &Path) -> io::Result<()> {
-    change(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))
+    run_observed(path, || DirBuilder::new().recursive(true).mode(0o700).create(path))
 }
 
 /// Makes the names in a folder survive a power loss.
@@ -141,7 +141,7 @@ pub fn restrict_to_owner(path: &Path) {
     let mode = found.permissions().mode();
     if mode & GROUP_AND_OTHERS != 0 {
         // Some file systems have no permissions, and the files of a shared volume may have another owner.
-        let _ = change(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
+        let _ = run_observed(path, || fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)));
     }
     if found.is_dir() {
         let paths = fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());

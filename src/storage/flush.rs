@@ -1,13 +1,13 @@
 //! The changes that a flush makes in the database: all writes since the last one, combined. A batch that was appended
 //! and truncated in between is never written, and only the last version of a named value is.
 //!
-//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both). The extents follow
-//! the same rules as in the tail ([`LogBounds`]).
+//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both). The bounds follow
+//! the same rules as in the tail ([`LogOffsetBounds`]).
 //!
 //! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
 
-use crate::OpNumber;
-use crate::tail::{LogBounds, Truncation, meta_prefix};
+use crate::WriteSeq;
+use crate::tail::{LogOffsetBounds, TruncateEffect, meta_prefix};
 use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -18,35 +18,35 @@ use std::ops::Range;
 
 /// What the database knows of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogRow {
+pub struct StoredLogInfo {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
     /// The log's offsets.
-    pub extent: LogBounds,
+    pub bounds: LogOffsetBounds,
     /// Where the stream ends.
     pub end_position: u64,
 }
 
-impl LogRow {
+impl StoredLogInfo {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut to = Vec::with_capacity(64 + self.topic.len());
         to.put_slice(self.partition.topic.0.as_bytes());
         to.put_i32_le(self.partition.partition);
-        to.put_i64_le(self.extent.start);
-        to.put_i64_le(self.extent.end);
+        to.put_i64_le(self.bounds.start);
+        to.put_i64_le(self.bounds.end);
         to.put_u64_le(self.end_position);
         to.put_slice(self.topic.as_bytes());
         to
     }
 
-    pub(crate) fn decode(mut from: &[u8]) -> Option<LogRow> {
+    pub(crate) fn decode(mut from: &[u8]) -> Option<StoredLogInfo> {
         let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
         from.advance(16);
         let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
-        let extent = LogBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
+        let bounds = LogOffsetBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
         let end_position = from.try_get_u64_le().ok()?;
-        Some(LogRow { partition, topic: String::from_utf8(from.to_vec()).ok()?, extent, end_position })
+        Some(StoredLogInfo { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
     }
 }
 
@@ -58,16 +58,16 @@ pub struct FlushChanges {
     /// Named values that are deleted with them, by prefix, before `meta` is applied.
     pub deleted_prefixes: Vec<String>,
     /// Logs that are new or changed.
-    pub logs: BTreeMap<LogId, LogChange>,
+    pub logs: BTreeMap<LogId, LogFlushChange>,
     /// Named values that were set, or removed.
     pub meta: BTreeMap<String, Option<Bytes>>,
     /// The number of the last write in here.
-    pub last_op: OpNumber,
+    pub last_op: WriteSeq,
 }
 
 /// What happens to a log, in the order of the fields.
 #[derive(Debug)]
-pub struct LogChange {
+pub struct LogFlushChange {
     /// It is new.
     pub created: Option<(PartitionId, String)>,
     /// All its batches in the database are deleted.
@@ -75,18 +75,18 @@ pub struct LogChange {
     /// Batches in the database with an offset at or above this are deleted.
     pub truncate_to: Option<i64>,
     /// Ranges of batches in the database that are replaced, in this order.
-    pub rewrites: Vec<Rewrite>,
+    pub rewrites: Vec<CompactedRange>,
     /// Batches that are appended.
     pub appends: Vec<Batch>,
     /// Its start has moved: batches before it can be deleted.
     pub trimmed: bool,
     /// Its offsets afterwards.
-    pub extent: LogBounds,
+    pub bounds: LogOffsetBounds,
 }
 
 /// A range of the database that compaction has rewritten.
 #[derive(Debug)]
-pub struct Rewrite {
+pub struct CompactedRange {
     /// The offsets.
     pub range: Range<i64>,
     /// The new batches.
@@ -95,7 +95,7 @@ pub struct Rewrite {
 
 impl FlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(ops: Vec<StorageOp>, last_op: OpNumber, rows: &BTreeMap<LogId, LogRow>) -> FlushChanges {
+    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, StoredLogInfo>) -> FlushChanges {
         let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
         for op in ops {
             changes.add(op, rows);
@@ -103,10 +103,11 @@ impl FlushChanges {
         changes
     }
 
-    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, LogRow>) {
+    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, StoredLogInfo>) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                self.logs.insert(log, LogChange::new(Some((partition, topic)), LogBounds { start: 0, end: 0 }));
+                self.logs
+                    .insert(log, LogFlushChange::new(Some((partition, topic)), LogOffsetBounds { start: 0, end: 0 }));
             }
             StorageOp::DeleteLog { log } => {
                 self.logs.remove(&log);
@@ -117,7 +118,7 @@ impl FlushChanges {
             }
             StorageOp::Append { log, batch } => {
                 if let Some(change) = self.log_change(log, rows) {
-                    change.extent.append(&batch.header);
+                    change.bounds.append(&batch.header);
                     change.appends.push(batch);
                 }
             }
@@ -128,7 +129,7 @@ impl FlushChanges {
             }
             StorageOp::Trim { log, start_offset } => {
                 if let Some(change) = self.log_change(log, rows) {
-                    change.trimmed |= change.extent.trim(start_offset);
+                    change.trimmed |= change.bounds.trim(start_offset);
                 }
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
@@ -138,7 +139,7 @@ impl FlushChanges {
             }
             StorageOp::Reset { log, offset } => {
                 if let Some(change) = self.log_change(log, rows) {
-                    change.extent.reset(offset);
+                    change.bounds.reset(offset);
                     change.clear();
                 }
             }
@@ -151,20 +152,20 @@ impl FlushChanges {
         }
     }
 
-    fn log_change(&mut self, log: LogId, rows: &BTreeMap<LogId, LogRow>) -> Option<&mut LogChange> {
+    fn log_change(&mut self, log: LogId, rows: &BTreeMap<LogId, StoredLogInfo>) -> Option<&mut LogFlushChange> {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(_) if self.deleted.contains(&log) => None,
-            Entry::Vacant(entry) => Some(entry.insert(LogChange::new(None, rows.get(&log)?.extent))),
+            Entry::Vacant(entry) => Some(entry.insert(LogFlushChange::new(None, rows.get(&log)?.bounds))),
         }
     }
 }
 
-impl LogChange {
-    /// No changes yet, for a log with this extent.
-    pub fn new(created: Option<(PartitionId, String)>, extent: LogBounds) -> LogChange {
+impl LogFlushChange {
+    /// No changes yet, for a log with these bounds.
+    pub fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> LogFlushChange {
         let (rewrites, appends) = (Vec::new(), Vec::new());
-        LogChange { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, extent }
+        LogFlushChange { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
     }
 
     /// Replaces batches here if they were appended since the last flush, and others in the database.
@@ -175,22 +176,22 @@ impl LogChange {
         let indexes = index_of(&self.appends, range.start)..index_of(&self.appends, range.end);
         self.appends.splice(indexes, appended);
         if range.start < boundary {
-            self.rewrites.push(Rewrite { range: range.start..range.end.min(boundary), batches });
+            self.rewrites.push(CompactedRange { range: range.start..range.end.min(boundary), batches });
         }
     }
 
     /// Applies a newer log start offset: batches before it need not be written.
     pub fn trim(&mut self, start_offset: i64) {
-        self.trimmed |= self.extent.trim(start_offset);
-        let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.extent.start);
+        self.trimmed |= self.bounds.trim(start_offset);
+        let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.bounds.start);
         self.appends.drain(..trimmed_count);
     }
 
     fn truncate(&mut self, end_offset: i64) {
-        match self.extent.truncate(end_offset) {
-            Truncation::Nothing => {}
-            Truncation::All(_) => self.clear(),
-            Truncation::To(end) => {
+        match self.bounds.truncate(end_offset) {
+            TruncateEffect::Nothing => {}
+            TruncateEffect::All(_) => self.clear(),
+            TruncateEffect::To(end) => {
                 let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
                 self.appends.truncate(retained);
                 if self.appends.is_empty() {

@@ -1,12 +1,12 @@
 //! Full segments of the journal on their way to the database, and how a flush reads them back.
 //!
-//! Invariant: only batches that [`SyncedStarts::apply_to`] removes from the flush are read without their bodies.
+//! Invariant: only batches that [`SyncedLogStarts::apply_to`] removes from the flush are read without their bodies.
 //!
 //! Not here: when they are flushed (`backlog.rs`).
 
-use crate::journal::{Segment, SegmentReplay};
-use crate::start_offsets::{SegmentSummary, StartOffsets, SyncedStarts};
-use crate::{OpNumber, batch_bytes};
+use crate::journal::{JournalSegment, ParsedSegment};
+use crate::start_offsets::{LogStartTracker, SegmentUsage, SyncedLogStarts};
+use crate::{WriteSeq, batch_bytes};
 use kafkarium_engine::io::StorageOp;
 use std::io;
 use std::path::PathBuf;
@@ -19,31 +19,31 @@ const SPARSE_DIVISOR: u64 = 4;
 
 /// Where the writes of a segment are.
 #[derive(Debug)]
-pub enum SegmentWrites {
+pub enum SegmentOpsSource {
     InMemory(Vec<StorageOp>),
     InFile(PathBuf),
     /// In a file with many deleted batches, whose bodies are not read.
     Sparse(PathBuf),
 }
 
-impl SegmentWrites {
+impl SegmentOpsSource {
     /// Those after `flushed`, in order. Batches that `starts` does not keep may have no bodies.
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
-    pub fn read(self, flushed: OpNumber, starts: &SyncedStarts) -> io::Result<Vec<StorageOp>> {
+    pub fn read(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
-            SegmentWrites::InMemory(ops) => return Ok(ops),
-            SegmentWrites::InFile(path) => (None, path),
-            SegmentWrites::Sparse(path) => {
-                (SegmentReplay::read_heads(&path, &|log, header| starts.keeps(log, header))?, path)
+            SegmentOpsSource::InMemory(ops) => return Ok(ops),
+            SegmentOpsSource::InFile(path) => (None, path),
+            SegmentOpsSource::Sparse(path) => {
+                (ParsedSegment::read_heads(&path, &|log, header| starts.retains_batch(log, header))?, path)
             }
         };
         let replay = match sparse {
             Some(replay) => Some(replay),
-            None => {
-                SegmentReplay::read_back(&path).map_err(io::Error::other)?.filter(|replay| replay.damage.is_empty())
-            }
+            None => ParsedSegment::read_unchecked(&path)
+                .map_err(io::Error::other)?
+                .filter(|replay| replay.damage.is_empty()),
         };
         let damaged = || io::Error::new(io::ErrorKind::InvalidData, format!("{} is damaged", path.display()));
         let records = replay.ok_or_else(damaged)?.records.into_iter();
@@ -53,34 +53,39 @@ impl SegmentWrites {
 
 /// A full segment that waits for its flush.
 #[derive(Debug)]
-pub struct FullSegment {
-    pub segment: Segment,
-    pub writes: SegmentWrites,
-    summary: SegmentSummary,
+pub struct SealedSegment {
+    pub segment: JournalSegment,
+    pub writes: SegmentOpsSource,
+    summary: SegmentUsage,
     /// The number of its last write.
-    pub last_op: OpNumber,
+    pub last_op: WriteSeq,
     /// Bytes of batches.
     pub bytes: u64,
     /// When its first write was made, or read back after a restart.
-    pub since: Instant,
+    pub first_write_at: Instant,
 }
 
-impl FullSegment {
+impl SealedSegment {
     /// A segment with these writes, which its flush reads back from its file.
-    pub fn new(segment: Segment, ops: &[StorageOp], last_op: OpNumber, since: Instant) -> FullSegment {
-        let writes = SegmentWrites::InFile(segment.path().to_owned());
-        FullSegment {
+    pub fn new(
+        segment: JournalSegment,
+        ops: &[StorageOp],
+        last_op: WriteSeq,
+        first_write_at: Instant,
+    ) -> SealedSegment {
+        let writes = SegmentOpsSource::InFile(segment.path().to_owned());
+        SealedSegment {
             segment,
             writes,
-            summary: SegmentSummary::from_ops(ops),
+            summary: SegmentUsage::from_ops(ops),
             last_op,
             bytes: ops.iter().map(op_bytes).sum(),
-            since,
+            first_write_at,
         }
     }
 
     /// What its flush costs, in bytes, if most of its batches are deleted.
-    pub fn sparse_bytes(&mut self, starts: &StartOffsets) -> Option<u64> {
+    pub fn sparse_flush_cost(&mut self, starts: &LogStartTracker) -> Option<u64> {
         let deleted = starts.deleted_bytes(&mut self.summary);
         let writes = self.segment.next_op() - self.segment.first_op();
         let cost = self.bytes - deleted + writes * HEAD_BYTES;
@@ -92,20 +97,20 @@ impl FullSegment {
 #[derive(Debug, Default)]
 pub struct PendingFlush {
     /// Oldest first.
-    pub segments: Vec<Segment>,
+    pub segments: Vec<JournalSegment>,
     /// The writes of each.
-    pub writes: Vec<SegmentWrites>,
+    pub writes: Vec<SegmentOpsSource>,
     /// The number of the last write.
-    pub last_op: OpNumber,
+    pub last_op: WriteSeq,
     /// Bytes of batches, with the deleted ones.
     pub bytes: u64,
 }
 
 impl PendingFlush {
-    /// Adds the next segment. `is_sparse`: see [`FullSegment::sparse_bytes`].
-    pub fn add(&mut self, next: FullSegment, is_sparse: bool) {
+    /// Adds the next segment. `is_sparse`: see [`SealedSegment::sparse_flush_cost`].
+    pub fn add(&mut self, next: SealedSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
-            SegmentWrites::InFile(path) if is_sparse => SegmentWrites::Sparse(path),
+            SegmentOpsSource::InFile(path) if is_sparse => SegmentOpsSource::Sparse(path),
             writes => writes,
         });
         self.segments.push(next.segment);

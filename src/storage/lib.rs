@@ -13,7 +13,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod backlog;
-mod checked_file;
+mod checksummed_file;
 mod dirs;
 mod disk;
 pub mod durable_file;
@@ -31,15 +31,15 @@ mod start_offsets;
 mod storage_thread;
 mod tail;
 
-pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail};
+pub use faults::{CorruptedBatch, corrupt_flushed, corrupt_tail};
 pub use memory::MemoryStore;
-pub use recovery::compact;
+pub use recovery::compact_database;
 pub use redb::DatabaseError;
 
 use bytes::Bytes;
-use dirs::DirStores;
+use dirs::MultiDirStore;
 use disk::DiskStore;
-use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use std::any::Any;
@@ -52,7 +52,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The number of a write in a broker's store, from 1: what journal, flush and memory agree on.
-type OpNumber = u64;
+type WriteSeq = u64;
 
 /// A batch's size as counted everywhere in the store.
 fn batch_bytes(batch: &Batch) -> u64 {
@@ -88,15 +88,15 @@ pub struct StoreOptions {
     pub log_dirs: u8,
     /// When a write counts as persisted.
     pub durability: Durability,
-    /// Bytes of batches that may wait for their flush before the store has no room.
-    pub tail_bytes: u64,
+    /// Bytes of batches that may wait for their flush before the store is at its capacity.
+    pub max_unflushed_bytes: u64,
     /// Bytes of batches kept in memory for readers.
     pub hot_bytes: u64,
     /// redb's own cache, in bytes. If it has room for twice the changes of a flush, redb writes them once, and else reads them back and writes them again.
     pub cache_bytes: usize,
     /// Bytes of batches in a segment of the journal, and so in a flush.
     pub flush_bytes: u64,
-    /// Bytes of batches that make a flush due, except in a flood: what a start after `kill -9` may have to read.
+    /// Bytes of batches that make a flush due, except under peak load: what a start after `kill -9` may have to read.
     pub backlog_bytes: u64,
     /// Bytes of batches that may wait for a sync before clients wait. With more, the operating system would start to write
     /// them all at once, and a vote would wait behind them until the quorum elects another leader.
@@ -107,7 +107,7 @@ pub struct StoreOptions {
     /// Bytes of flushed segments whose files are kept for reuse during a load, and for `busy_interval` after it.
     pub spare_bytes: u64,
     /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time for flushes.
-    pub flood_bytes: u64,
+    pub peak_load_bytes: u64,
     /// Age of a write that makes a flush due.
     pub flush_interval: Duration,
     /// The time within which a busy broker flushes or syncs a write.
@@ -120,7 +120,7 @@ impl Default for StoreOptions {
         StoreOptions {
             log_dirs: 1,
             durability: Durability::Process,
-            tail_bytes: 32 * 1024 * MIB,
+            max_unflushed_bytes: 32 * 1024 * MIB,
             hot_bytes: 16 * MIB,
             cache_bytes: 16 * 1024 * 1024,
             flush_bytes: 6 * MIB,
@@ -128,7 +128,7 @@ impl Default for StoreOptions {
             unsynced_bytes: 512 * MIB,
             cached_bytes: 1024 * MIB,
             spare_bytes: 512 * MIB,
-            flood_bytes: 16 * MIB,
+            peak_load_bytes: 16 * MIB,
             flush_interval: Duration::from_secs(1),
             busy_interval: Duration::from_secs(10),
         }
@@ -153,7 +153,7 @@ pub enum StoreEvent {
 }
 
 /// Receives a store's events. Called from its threads; must not block.
-pub type StoreListener = Arc<dyn Fn(StoreEvent) + Send + Sync>;
+pub type StoreEventCallback = Arc<dyn Fn(StoreEvent) + Send + Sync>;
 
 /// Why a store cannot be opened or closed.
 #[derive(Debug, thiserror::Error)]
@@ -189,22 +189,22 @@ pub enum CrashKind {
 /// A broker's store, as its thread holds it. Dropping it is [`CrashKind::Kill`].
 pub struct BrokerStore {
     inner: StoreBackend,
-    control: StoreControl,
+    control: StoreFaultControl,
 }
 
 enum StoreBackend {
     Disk(Box<DiskStore>),
     /// Several log directories.
-    Dirs(DirStores),
+    Dirs(MultiDirStore),
     Memory(Box<MemoryBackend>),
 }
 
 struct MemoryBackend {
     store: MemoryStore,
-    notify: StoreListener,
+    notify: StoreEventCallback,
     sync_interval: Duration,
     unsynced_since: Option<Instant>,
-    /// Whether the broker waits for room.
+    /// Whether the broker waits for capacity.
     awaits_capacity: AtomicBool,
 }
 
@@ -213,20 +213,25 @@ impl BrokerStore {
     ///
     /// # Errors
     /// If it cannot be read, or is in use.
-    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<BrokerStore, StoreError> {
+    pub fn open(
+        directory: &Path,
+        options: StoreOptions,
+        notify: StoreEventCallback,
+    ) -> Result<BrokerStore, StoreError> {
         if options.log_dirs > 1 {
-            let dirs = DirStores::open(directory, &options, &notify)?;
-            let control = StoreControl::from_disks(dirs.stores());
+            let dirs = MultiDirStore::open(directory, &options, &notify)?;
+            let control = StoreFaultControl::from_disks(dirs.stores());
             return Ok(BrokerStore { inner: StoreBackend::Dirs(dirs), control });
         }
         let disk = DiskStore::open(directory, options, notify)?;
-        let control = StoreControl::from_disks([&disk]);
+        let control = StoreFaultControl::from_disks([&disk]);
         Ok(BrokerStore { inner: StoreBackend::Disk(Box::new(disk)), control })
     }
 
     /// A store without files, with the state that the host has kept.
-    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreListener) -> BrokerStore {
-        let control = StoreControl { memory_bytes: Arc::new(AtomicU64::new(store.bytes())), disks: Vec::new() };
+    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreEventCallback) -> BrokerStore {
+        let control =
+            StoreFaultControl { memory_bytes: Arc::new(AtomicU64::new(store.size_bytes())), disks: Vec::new() };
         let memory = MemoryBackend {
             store,
             notify,
@@ -245,7 +250,7 @@ impl BrokerStore {
             StoreBackend::Dirs(dirs) => dirs.persist(seq, sync),
             StoreBackend::Memory(memory) => {
                 memory.persist(sync);
-                self.control.memory_bytes.store(memory.store.bytes(), Ordering::Relaxed);
+                self.control.memory_bytes.store(memory.store.size_bytes(), Ordering::Relaxed);
                 true
             }
         }
@@ -261,7 +266,7 @@ impl BrokerStore {
             StoreBackend::Dirs(dirs) => dirs.close().map(|()| None),
             StoreBackend::Memory(mut memory) => {
                 memory.store.mark_synced();
-                memory.store.set_clean(true);
+                memory.store.set_was_clean(true);
                 Ok(Some(memory.store))
             }
         }
@@ -271,32 +276,32 @@ impl BrokerStore {
     ///
     /// # Errors
     /// If the files cannot be brought into the state that the crash would have left.
-    pub fn crash(self, kind: CrashKind) -> Result<(Vec<LogInfo>, Option<MemoryStore>), StoreError> {
+    pub fn crash(self, kind: CrashKind) -> Result<(Vec<StoreLogSummary>, Option<MemoryStore>), StoreError> {
         match self.inner {
             StoreBackend::Disk(disk) => Ok((disk.crash(kind)?, None)),
             StoreBackend::Dirs(dirs) => Ok((dirs.crash(kind)?, None)),
             StoreBackend::Memory(mut memory) => {
                 if kind == CrashKind::PowerLoss {
                     memory.sync_if_due();
-                    memory.store.lose_power();
+                    memory.store.simulate_power_loss();
                 }
-                memory.store.set_clean(false);
+                memory.store.set_was_clean(false);
                 Ok((memory.store.logs(), Some(memory.store)))
             }
         }
     }
 
     /// The end offset of a log that survives a power loss.
-    pub fn synced_up_to(&self, log: LogId) -> Option<i64> {
+    pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
         match &self.inner {
-            StoreBackend::Disk(disk) => disk.synced_up_to(log),
-            StoreBackend::Dirs(dirs) => dirs.stores().get(log.dir().index())?.synced_up_to(log),
-            StoreBackend::Memory(memory) => memory.store.synced_up_to(log),
+            StoreBackend::Disk(disk) => disk.synced_end_offset(log),
+            StoreBackend::Dirs(dirs) => dirs.stores().get(log.dir().index())?.synced_end_offset(log),
+            StoreBackend::Memory(memory) => memory.store.synced_end_offset(log),
         }
     }
 
     /// Whether clients may write; if not, [`StoreEvent::HasCapacity`] follows. They wait earlier than followers
-    /// ([`LogRead::has_capacity`]), so that a slow disk delays producers before followers leave the ISR.
+    /// ([`LogReader::has_capacity`]), so that a slow disk delays producers before followers leave the ISR.
     pub fn has_client_capacity(&self) -> bool {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.has_client_capacity(),
@@ -306,20 +311,20 @@ impl BrokerStore {
     }
 
     /// Every log as a power loss would leave it.
-    pub fn synced_infos(&self) -> Vec<LogInfo> {
+    pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
         match &self.inner {
-            StoreBackend::Disk(disk) => disk.synced_infos(),
-            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_infos).collect(),
-            StoreBackend::Memory(memory) => memory.store.synced_infos(),
+            StoreBackend::Disk(disk) => disk.synced_logs(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_logs).collect(),
+            StoreBackend::Memory(memory) => memory.store.synced_logs(),
         }
     }
 
     /// Faults and metrics, for other threads than the broker's.
-    pub fn control(&self) -> StoreControl {
+    pub fn control(&self) -> StoreFaultControl {
         self.control.clone()
     }
 
-    fn log_reader(&self) -> &dyn LogRead {
+    fn log_reader(&self) -> &dyn LogReader {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.as_ref(),
             StoreBackend::Dirs(dirs) => dirs,
@@ -351,12 +356,12 @@ impl MemoryBackend {
     }
 }
 
-impl LogRead for BrokerStore {
-    fn logs(&self) -> Vec<LogInfo> {
+impl LogReader for BrokerStore {
+    fn logs(&self) -> Vec<StoreLogSummary> {
         self.log_reader().logs()
     }
 
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         self.log_reader().read(log, from, max_bytes)
     }
 
@@ -365,7 +370,7 @@ impl LogRead for BrokerStore {
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), LogReadError> {
         self.log_reader().scan(log, from, visit)
     }
 
@@ -406,25 +411,25 @@ impl LogStore for BrokerStore {
     }
 }
 
-/// A store seen from outside its broker's thread.
+/// A handle to a store for other threads than the broker's: it injects faults and reads metrics.
 #[derive(Clone)]
-pub struct StoreControl {
+pub struct StoreFaultControl {
     memory_bytes: Arc<AtomicU64>,
     /// One for each log directory; none in memory.
-    disks: Vec<DiskControl>,
+    disks: Vec<DiskFaultControl>,
 }
 
 #[derive(Clone)]
-struct DiskControl {
-    shared: Arc<faults::StoreShared>,
+struct DiskFaultControl {
+    shared: Arc<faults::DiskStoreShared>,
     tables: Arc<redb::LogDatabase>,
     jobs: Sender<storage_thread::JournalJob>,
 }
 
-impl StoreControl {
-    fn from_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreControl {
+impl StoreFaultControl {
+    fn from_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreFaultControl {
         let disks = stores.into_iter().map(DiskStore::control).collect();
-        StoreControl { memory_bytes: Arc::default(), disks }
+        StoreFaultControl { memory_bytes: Arc::default(), disks }
     }
 
     /// Every write to the disk takes so much longer from now on; zero ends it. Without files nothing happens.
@@ -447,9 +452,9 @@ impl StoreControl {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
+    pub fn corrupt_batch(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
         let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
-        disk.tables.corrupt(log, offset).map_err(std::io::Error::other)
+        disk.tables.corrupt_batch(log, offset).map_err(std::io::Error::other)
     }
 
     /// Damages the newest record in the journal of a log's directory: found at the next start, if it is not flushed before.
@@ -460,8 +465,8 @@ impl StoreControl {
     }
 
     /// Bytes of the store: of its database and what only the journal has, or in memory.
-    pub fn bytes(&self) -> u64 {
-        let on_disk = |disk: &DiskControl| {
+    pub fn size_bytes(&self) -> u64 {
+        let on_disk = |disk: &DiskFaultControl| {
             let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
             let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
             disk.tables.file_bytes() + journaled.saturating_sub(flushed)
@@ -473,7 +478,7 @@ impl StoreControl {
     }
 
     /// Flushes done since the store was opened.
-    pub fn flushes(&self) -> u64 {
+    pub fn flush_count(&self) -> u64 {
         self.disks.iter().map(|disk| disk.shared.flushes.load(Ordering::Relaxed)).sum()
     }
 
@@ -484,7 +489,7 @@ impl StoreControl {
 }
 
 /// A listener that discards all events, for tools that only read.
-pub fn ignore_events() -> StoreListener {
+pub fn noop_listener() -> StoreEventCallback {
     Arc::new(|_| ())
 }
 

@@ -8,28 +8,28 @@ use std::time::{Duration, Instant};
 pub const LOAD_WINDOW: Duration = Duration::from_millis(250);
 /// A broker is busy while it writes and reads more than this in [`LOAD_WINDOW`].
 const BUSY_BYTES: u64 = 4 * 1024 * 1024;
-/// A broker that is not busy rests so many times as long as a flush took, to leave the machine to other programs.
-const IDLE_REST_FACTOR: u32 = 2;
+/// A broker that is not busy pauses so many times as long as a flush took, to leave the machine to other programs.
+const IDLE_PAUSE_FACTOR: u32 = 2;
 
 /// How busy clients keep a broker.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum LoadLevel {
     /// Little or nothing.
     Idle,
-    /// A part of a flood, from 0 to 1.
+    /// A fraction of the peak load, from 0 to 1.
     Busy(f64),
-    /// More than [`StoreOptions::flood_bytes`](super::StoreOptions::flood_bytes).
-    Flood,
+    /// More than [`StoreOptions::peak_load_bytes`](super::StoreOptions::peak_load_bytes).
+    Peak,
 }
 
 impl LoadLevel {
-    /// The rest after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
+    /// The pause after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
     /// leave nothing.
     pub fn pause_after(self, flush: Duration) -> Option<Duration> {
         match self {
-            LoadLevel::Idle => Some(flush * IDLE_REST_FACTOR),
+            LoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
             LoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
-            LoadLevel::Flood => None,
+            LoadLevel::Peak => None,
         }
     }
 }
@@ -37,31 +37,31 @@ impl LoadLevel {
 /// Counts the bytes that a broker writes and reads.
 #[derive(Debug)]
 pub struct LoadMeter {
-    since: Instant,
+    window_start: Instant,
     bytes: u64,
     /// The bytes in the [`LOAD_WINDOW`] before `since`.
-    before: u64,
+    previous_bytes: u64,
 }
 
 impl LoadMeter {
     pub fn new(now: Instant) -> LoadMeter {
-        LoadMeter { since: now, bytes: 0, before: 0 }
+        LoadMeter { window_start: now, bytes: 0, previous_bytes: 0 }
     }
 
     pub fn record(&mut self, now: Instant, bytes: u64) {
-        let passed = now - self.since;
+        let passed = now - self.window_start;
         if passed >= LOAD_WINDOW {
-            let before = if passed < LOAD_WINDOW * 2 { self.bytes } else { 0 };
-            *self = LoadMeter { since: now, bytes: 0, before };
+            let previous_bytes = if passed < LOAD_WINDOW * 2 { self.bytes } else { 0 };
+            *self = LoadMeter { window_start: now, bytes: 0, previous_bytes };
         }
         self.bytes += bytes;
     }
 
     /// The load at the last [`LoadMeter::record`].
-    pub fn load(&self, flood_bytes: u64) -> LoadLevel {
-        match self.bytes.max(self.before) {
-            bytes if bytes > flood_bytes => LoadLevel::Flood,
-            bytes if bytes > BUSY_BYTES => LoadLevel::Busy(bytes as f64 / flood_bytes as f64),
+    pub fn level(&self, peak_load_bytes: u64) -> LoadLevel {
+        match self.bytes.max(self.previous_bytes) {
+            bytes if bytes > peak_load_bytes => LoadLevel::Peak,
+            bytes if bytes > BUSY_BYTES => LoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
             _ => LoadLevel::Idle,
         }
     }
@@ -79,7 +79,7 @@ mod tests {
         let rest_ms = |mib: u64| {
             let mut meter = LoadMeter::new(now);
             meter.record(now, mib * MIB);
-            meter.load(20 * MIB).pause_after(flush).map(|rest| rest.as_millis())
+            meter.level(20 * MIB).pause_after(flush).map(|rest| rest.as_millis())
         };
         assert_eq!([0, 5, 10, 15, 20, 21].map(rest_ms), [Some(60), Some(10), Some(30), Some(90), None, None]);
     }
@@ -90,8 +90,8 @@ mod tests {
         let mut meter = LoadMeter::new(now);
         meter.record(now, 30 * MIB);
         meter.record(now + LOAD_WINDOW, 0);
-        assert_eq!(meter.load(20 * MIB), LoadLevel::Flood);
+        assert_eq!(meter.level(20 * MIB), LoadLevel::Peak);
         meter.record(now + LOAD_WINDOW * 2, 0);
-        assert_eq!(meter.load(20 * MIB), LoadLevel::Idle);
+        assert_eq!(meter.level(20 * MIB), LoadLevel::Idle);
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: batches in memory (`tail.rs` replaces them in place).
 
-use crate::{OpNumber, batch_bytes};
+use crate::{WriteSeq, batch_bytes};
 use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -13,19 +13,19 @@ use std::ops::Range;
 /// The compacted ranges of one log that are not flushed yet, by first offset.
 #[derive(Debug, Clone, Default)]
 pub struct CompactionOverlay {
-    runs: BTreeMap<i64, OverlayRun>,
+    runs: BTreeMap<i64, OverlayRange>,
 }
 
 #[derive(Debug, Clone)]
-struct OverlayRun {
+struct OverlayRange {
     end: i64,
-    op: OpNumber,
+    op: WriteSeq,
     batches: Vec<Batch>,
 }
 
 /// Where to read a part of a log.
 #[derive(Debug, PartialEq, Eq)]
-pub enum LogPiece<'a> {
+pub enum LogReadSource<'a> {
     /// In the database, within these offsets.
     Cold(Range<i64>),
     /// In the overlay.
@@ -44,7 +44,7 @@ impl CompactionOverlay {
     }
 
     /// Replaces a range.
-    pub fn put(&mut self, range: Range<i64>, batches: Vec<Batch>, op: OpNumber) {
+    pub fn replace_range(&mut self, range: Range<i64>, batches: Vec<Batch>, op: WriteSeq) {
         let touched = self.runs.range(..range.end).filter(|(_, run)| run.end > range.start).map(|(first, _)| *first);
         for first in touched.collect::<Vec<_>>() {
             let mut run = self.runs.remove(&first).expect("just found");
@@ -52,7 +52,7 @@ impl CompactionOverlay {
             let after = run.batches.partition_point(|batch| batch.header.base_offset < range.end);
             if run.end > range.end {
                 let batches = run.batches.split_off(after);
-                self.runs.insert(range.end, OverlayRun { end: run.end, op: run.op, batches });
+                self.runs.insert(range.end, OverlayRange { end: run.end, op: run.op, batches });
             }
             if first < range.start {
                 run.batches.truncate(before);
@@ -60,7 +60,7 @@ impl CompactionOverlay {
                 self.runs.insert(first, run);
             }
         }
-        self.runs.insert(range.start, OverlayRun { end: range.end, op, batches });
+        self.runs.insert(range.start, OverlayRange { end: range.end, op, batches });
     }
 
     /// Truncates the log. Returns how many bytes that removed.
@@ -76,7 +76,7 @@ impl CompactionOverlay {
     }
 
     /// Removes ranges that are in the database now. Returns how many bytes that removed.
-    pub fn drop_flushed(&mut self, flushed: OpNumber) -> u64 {
+    pub fn drop_flushed(&mut self, flushed: WriteSeq) -> u64 {
         let mut removed = 0;
         self.runs.retain(|_, run| {
             if run.op <= flushed {
@@ -88,20 +88,20 @@ impl CompactionOverlay {
     }
 
     /// The parts that make up the log within some offsets, in order.
-    pub fn pieces(&self, within: Range<i64>) -> Vec<LogPiece<'_>> {
+    pub fn read_sources(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
         let mut pieces = Vec::new();
         let mut at = within.start;
         for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start) {
             if at < first {
-                pieces.push(LogPiece::Cold(at..first));
+                pieces.push(LogReadSource::Cold(at..first));
             }
             let from = run.batches.partition_point(|batch| batch.header.last_offset() < within.start);
             let to = run.batches.partition_point(|batch| batch.header.last_offset() < within.end);
-            pieces.push(LogPiece::Overlay(&run.batches[from.min(to)..to]));
+            pieces.push(LogReadSource::Overlay(&run.batches[from.min(to)..to]));
             at = run.end;
         }
         if at < within.end {
-            pieces.push(LogPiece::Cold(at..within.end));
+            pieces.push(LogReadSource::Cold(at..within.end));
         }
         pieces
     }
@@ -113,28 +113,28 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn batch(offset: i64) -> Batch {
-        BatchBuilder::new().base_offset(offset).value(1, b"v").build().expect("a batch")
+        BatchBuilder::new().base_offset(offset).with_value(1, b"v").build().expect("a batch")
     }
 
     fn describe(overlay: &CompactionOverlay, within: Range<i64>) -> Vec<String> {
-        let format = |piece: &LogPiece<'_>| match piece {
-            LogPiece::Cold(range) => format!("{}..{}", range.start, range.end),
-            LogPiece::Overlay(run) => {
+        let format = |piece: &LogReadSource<'_>| match piece {
+            LogReadSource::Cold(range) => format!("{}..{}", range.start, range.end),
+            LogReadSource::Overlay(run) => {
                 format!("{:?}", run.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>())
             }
         };
-        overlay.pieces(within).iter().map(format).collect()
+        overlay.read_sources(within).iter().map(format).collect()
     }
 
     #[test]
     fn a_later_range_replaces_what_it_covers() {
         let mut overlay = CompactionOverlay::default();
-        overlay.put(10..20, vec![batch(10), batch(14), batch(18)], 1);
+        overlay.replace_range(10..20, vec![batch(10), batch(14), batch(18)], 1);
         assert_eq!(describe(&overlay, 0..30), ["0..10", "[10, 14, 18]", "20..30"]);
-        overlay.put(12..16, vec![], 2);
+        overlay.replace_range(12..16, vec![], 2);
         assert_eq!(describe(&overlay, 0..30), ["0..10", "[10]", "[]", "[18]", "20..30"]);
         assert_eq!(describe(&overlay, 11..19), ["[]", "[]", "[18]"]);
-        overlay.put(5..40, vec![batch(30)], 3);
+        overlay.replace_range(5..40, vec![batch(30)], 3);
         assert_eq!(describe(&overlay, 5..40), ["[30]"]);
         let bytes = overlay.bytes();
         assert_eq!((overlay.drop_flushed(2), overlay.drop_flushed(3)), (0, bytes));
@@ -144,8 +144,8 @@ mod tests {
     #[test]
     fn truncation_removes_later_batches() {
         let mut overlay = CompactionOverlay::default();
-        overlay.put(0..10, vec![batch(0), batch(8)], 1);
-        overlay.put(20..30, vec![batch(20)], 2);
+        overlay.replace_range(0..10, vec![batch(0), batch(8)], 1);
+        overlay.replace_range(20..30, vec![batch(20)], 2);
         assert_eq!(overlay.truncate(5), 2 * batch_bytes(&batch(0)));
         assert_eq!(describe(&overlay, 0..5), ["[0]"]);
     }

@@ -7,36 +7,36 @@
 
 use crate::flush::FlushChanges;
 use crate::tail::CachedLog;
-use crate::{OpNumber, batch_bytes, lock_unpoisoned};
+use crate::{WriteSeq, batch_bytes, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::LogId;
 use std::collections::HashMap;
 use std::sync::Mutex;
 
-/// Log start offsets that the database does not have yet. The broker's thread notes them for the store's threads.
+/// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
 #[derive(Debug, Default)]
-pub struct StartOffsets(Mutex<StartOffsetsState>);
+pub struct LogStartTracker(Mutex<LogStartState>);
 
 #[derive(Debug, Default)]
-struct StartOffsetsState {
+struct LogStartState {
     /// Starts that do not count yet, in the order of their writes.
-    unsynced: Vec<(OpNumber, LogId, i64)>,
-    synced_starts: SyncedStarts,
+    unsynced: Vec<(WriteSeq, LogId, i64)>,
+    synced_starts: SyncedLogStarts,
     /// Grows whenever more starts count.
     version: u64,
 }
 
 /// The starts that count, each with the write that moved it.
 #[derive(Debug, Default, Clone)]
-pub struct SyncedStarts(HashMap<LogId, (OpNumber, i64)>);
+pub struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
-impl StartOffsets {
-    /// Notes a write; `found` is its log after it.
-    pub fn record(&self, op: &StorageOp, number: OpNumber, found: Option<&CachedLog>) {
+impl LogStartTracker {
+    /// Notes a write; `cached` is its log after it.
+    pub fn record(&self, op: &StorageOp, number: WriteSeq, cached: Option<&CachedLog>) {
         match op {
             StorageOp::Trim { log, .. } => {
-                lock_unpoisoned(&self.0).unsynced.extend(found.map(|found| (number, *log, found.extent.start)));
+                lock_unpoisoned(&self.0).unsynced.extend(cached.map(|cached| (number, *log, cached.bounds.start)));
             }
             StorageOp::DeleteLog { log } => lock_unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX)),
             StorageOp::Truncate { log, .. } | StorageOp::Reset { log, .. } | StorageOp::CreateLog { log, .. } => {
@@ -49,8 +49,8 @@ impl StartOffsets {
     }
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
-    pub fn mark_synced(&self, synced: OpNumber) -> Option<OpNumber> {
-        let StartOffsetsState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
+    pub fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
+        let LogStartState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
             synced_starts.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
@@ -60,7 +60,7 @@ impl StartOffsets {
     }
 
     /// The starts for a flush that ends with a write. Those up to that write are forgotten: the database gets them.
-    pub fn take_for_flush(&self, last_op: OpNumber) -> SyncedStarts {
+    pub fn take_for_flush(&self, last_op: WriteSeq) -> SyncedLogStarts {
         let synced_starts = &mut lock_unpoisoned(&self.0).synced_starts;
         let taken = synced_starts.clone();
         synced_starts.0.retain(|_, (moved, _)| *moved > last_op);
@@ -68,24 +68,24 @@ impl StartOffsets {
     }
 
     /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
-    pub fn deleted_bytes(&self, appended: &mut SegmentSummary) -> u64 {
+    pub fn deleted_bytes(&self, appended: &mut SegmentUsage) -> u64 {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
-            let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start(*log) >= *end);
+            let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
             (appended.deleted_bytes, appended.version) = (deleted.map(|(.., bytes)| bytes).sum(), state.version);
         }
         appended.deleted_bytes
     }
 }
 
-impl SyncedStarts {
-    fn start(&self, log: LogId) -> i64 {
+impl SyncedLogStarts {
+    fn start_offset(&self, log: LogId) -> i64 {
         self.0.get(&log).map_or(i64::MIN, |(_, start)| *start)
     }
 
-    /// Whether [`SyncedStarts::apply_to`] may leave a batch in a flush.
-    pub fn keeps(&self, log: LogId, header: &BatchHeader) -> bool {
-        header.last_offset() >= self.start(log)
+    /// Whether [`SyncedLogStarts::apply_to`] may leave a batch in a flush.
+    pub fn retains_batch(&self, log: LogId, header: &BatchHeader) -> bool {
+        header.last_offset() >= self.start_offset(log)
     }
 
     /// Removes the batches before the starts from a flush.
@@ -100,17 +100,17 @@ impl SyncedStarts {
 
 /// The batches that a segment has, by log.
 #[derive(Debug, Default)]
-pub struct SegmentSummary {
+pub struct SegmentUsage {
     /// Each log with the highest end offset of its batches, and their bytes.
     logs: Vec<(LogId, i64, u64)>,
-    /// The last result of [`StartOffsets::deleted_bytes`], and the version of the starts then.
+    /// The last result of [`LogStartTracker::deleted_bytes`], and the version of the starts then.
     deleted_bytes: u64,
     version: u64,
 }
 
-impl SegmentSummary {
+impl SegmentUsage {
     /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
-    pub fn from_ops(ops: &[StorageOp]) -> SegmentSummary {
+    pub fn from_ops(ops: &[StorageOp]) -> SegmentUsage {
         let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
         for op in ops {
             match op {
@@ -118,13 +118,13 @@ impl SegmentSummary {
                     let (end, bytes) = logs.entry(*log).or_default();
                     (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_bytes(batch));
                 }
-                StorageOp::Rewrite { .. } => return SegmentSummary::default(),
+                StorageOp::Rewrite { .. } => return SegmentUsage::default(),
                 _ => {}
             }
         }
-        SegmentSummary {
+        SegmentUsage {
             logs: logs.into_iter().map(|(log, (end, bytes))| (log, end, bytes)).collect(),
-            ..SegmentSummary::default()
+            ..SegmentUsage::default()
         }
     }
 }

@@ -8,12 +8,12 @@
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
 use crate::backlog::{Journal, JournalTask, SyncScope};
-use crate::faults::StoreShared;
-use crate::flush::{FlushChanges, LogRow};
-use crate::full_segment::{PendingFlush, SegmentWrites, op_bytes};
-use crate::journal::Segment;
+use crate::faults::DiskStoreShared;
+use crate::flush::{FlushChanges, StoredLogInfo};
+use crate::full_segment::{PendingFlush, SegmentOpsSource, op_bytes};
+use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
-use crate::{Durability, OpNumber, StoreEvent, StoreListener, StoreOptions, files, lock_unpoisoned};
+use crate::{Durability, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;
@@ -43,9 +43,9 @@ pub enum JournalJob {
     /// The broker's thread has written to an idle journal: the time until the next flush begins.
     Wake,
     /// A flush has ended; its segments are free.
-    Flushed(Vec<Segment>),
+    Flushed(Vec<JournalSegment>),
     /// The full segment that begins with this write is synced.
-    Synced(OpNumber),
+    Synced(WriteSeq),
     /// Spare files are deleted.
     Removed,
     /// Flip a byte of the last record.
@@ -65,10 +65,10 @@ pub struct JournalThread {
     /// The journal, which the broker's thread may use too while this one has nothing to do.
     pub journal: Arc<Mutex<Journal>>,
     /// What both threads and the store share.
-    pub shared: Arc<StoreShared>,
+    pub shared: Arc<DiskStoreShared>,
     pub options: StoreOptions,
     /// Receives the store's events.
-    pub notify: StoreListener,
+    pub notify: StoreEventCallback,
     /// When the flush's thread began its task, if it has one.
     pub busy_since: Option<Instant>,
 }
@@ -94,12 +94,12 @@ impl JournalThread {
         }
     }
 
-    /// When the next flush is due by age, unless one is under way (its end will wake this thread).
+    /// When the next flush is due by age, unless one is in progress (its end will wake this thread).
     fn next_deadline(&self) -> Option<Instant> {
         if self.busy_since.is_some() || self.shared.has_failed() {
             return None;
         }
-        self.lock().due_at(&self.options, &self.shared, Instant::now())
+        self.lock().next_task_at(&self.options, &self.shared, Instant::now())
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Journal> {
@@ -134,12 +134,12 @@ impl JournalThread {
                 Err(_) => break,
             }
         }
-        if !self.shared.has_failed() && !self.shared.is_abandoned() {
-            self.shared.wait_slow_disk();
+        if !self.shared.has_failed() && !self.shared.is_killed() {
+            self.shared.sleep_injected_delay();
             let written = self.lock().append(ops, sync, &self.options, &self.shared);
             match written {
                 Ok(()) => {
-                    self.shared.outstanding.fetch_sub(groups, Ordering::AcqRel);
+                    self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
                     if sync != SyncScope::Nothing {
                         self.shared.notify_capacity(&self.notify);
                     }
@@ -156,10 +156,10 @@ impl JournalThread {
             JournalJob::Group { ops, seq, sync } => return self.write_group(ops, seq, sync),
             JournalJob::Wake => {}
             JournalJob::Flushed(segments) => {
-                let took = self.busy_since.take().map(|since| since.elapsed());
+                let elapsed = self.busy_since.take().map(|since| since.elapsed());
                 let mut journal = self.lock();
-                journal.record_flush(took.unwrap_or_default());
-                journal.retire(segments, &self.options, &self.shared);
+                journal.record_flush(elapsed.unwrap_or_default());
+                journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op) => {
                 self.busy_since = None;
@@ -173,7 +173,7 @@ impl JournalThread {
             }
             JournalJob::Stop { orderly } => {
                 if orderly {
-                    self.finish();
+                    self.shut_down();
                 }
                 return false;
             }
@@ -182,7 +182,7 @@ impl JournalThread {
     }
 
     fn flush_if_due(&mut self) {
-        if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_abandoned() {
+        if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_killed() {
             return;
         }
         let due = self.lock().take_due_task(&self.options, &self.shared, Instant::now());
@@ -205,7 +205,7 @@ impl JournalThread {
 
     /// Flushes everything and removes the journal's files. If that takes too long for a stop, syncs the journal, which
     /// the next start replays.
-    fn finish(&mut self) {
+    fn shut_down(&mut self) {
         loop {
             while self.busy_since.is_some() {
                 match self.jobs.recv() {
@@ -220,7 +220,7 @@ impl JournalThread {
             if journal.is_empty() {
                 return journal.remove_unused_files();
             }
-            if journal.waiting_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
+            if journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
                 if let Err(error) = journal.sync(SyncScope::Everything, &self.shared) {
                     self.fail(&format!("journal: {error}"));
                 }
@@ -233,7 +233,7 @@ impl JournalThread {
     }
 
     fn fail(&self, reason: &str) {
-        self.shared.fail(reason, &self.notify);
+        self.shared.mark_failed(reason, &self.notify);
     }
 }
 
@@ -241,25 +241,25 @@ pub struct FlushThread {
     pub tasks: Receiver<JournalTask>,
     /// Back to the journal's thread.
     pub jobs: Sender<JournalJob>,
-    pub tables: Arc<LogDatabase>,
+    pub database: Arc<LogDatabase>,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, LogRow>,
-    pub shared: Arc<StoreShared>,
+    pub rows: BTreeMap<LogId, StoredLogInfo>,
+    pub shared: Arc<DiskStoreShared>,
     /// Receives the store's events.
-    pub notify: StoreListener,
+    pub notify: StoreEventCallback,
 }
 
 impl FlushThread {
     /// Runs until the journal's thread has ended.
     pub fn run(mut self) {
         while let Ok(task) = self.tasks.recv() {
-            self.shared.wait_slow_disk();
+            self.shared.sleep_injected_delay();
             let job = match task {
                 JournalTask::Flush(flush) => self.run_flush(flush),
                 JournalTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
                     Ok(()) => JournalJob::Synced(first_op),
                     Err(error) => {
-                        self.shared.fail(&format!("journal: {error}"), &self.notify);
+                        self.shared.mark_failed(&format!("journal: {error}"), &self.notify);
                         JournalJob::Flushed(Vec::new())
                     }
                 },
@@ -274,7 +274,7 @@ impl FlushThread {
     }
 
     fn run_flush(&mut self, flush: PendingFlush) -> JournalJob {
-        let result = self.flush(flush.writes, flush.last_op);
+        let result = self.commit_writes(flush.writes, flush.last_op);
         let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
         match result {
             Ok(()) => {
@@ -284,21 +284,21 @@ impl FlushThread {
             Err(reason) => {
                 // The failed writes are still in their segments, which a power loss can still damage.
                 *lock_unpoisoned(&self.shared.flushing) = segments;
-                self.shared.fail(&format!("database: {reason}"), &self.notify);
+                self.shared.mark_failed(&format!("database: {reason}"), &self.notify);
                 JournalJob::Flushed(Vec::new())
             }
         }
     }
 
-    fn flush(&mut self, writes: Vec<SegmentWrites>, last_op: OpNumber) -> Result<(), String> {
-        self.shared.check_writes().map_err(|error| error.to_string())?;
+    fn commit_writes(&mut self, writes: Vec<SegmentOpsSource>, last_op: WriteSeq) -> Result<(), String> {
+        self.shared.check_write_fault().map_err(|error| error.to_string())?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
-        let (starts, mut ops) = (self.shared.starts.take_for_flush(last_op), Vec::new());
+        let (starts, mut ops) = (self.shared.start_offsets.take_for_flush(last_op), Vec::new());
         for of_segment in writes {
             ops.append(&mut of_segment.read(flushed, &starts).map_err(|error| error.to_string())?);
         }
         let mut changes = FlushChanges::from_ops(ops, last_op, &self.rows);
         starts.apply_to(&mut changes);
-        self.tables.commit(&changes, &mut self.rows).map_err(|error| error.to_string())
+        self.database.commit(&changes, &mut self.rows).map_err(|error| error.to_string())
     }
 }

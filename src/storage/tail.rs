@@ -12,9 +12,9 @@
 //! Not here: files, threads, and whether a write is safe.
 
 use crate::overlay::CompactionOverlay;
-use crate::{OpNumber, batch_bytes};
+use crate::{WriteSeq, batch_bytes};
 use bytes::Bytes;
-use kafkarium_engine::io::{LogInfo, StorageOp};
+use kafkarium_engine::io::{StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -22,12 +22,12 @@ use std::ops::{Bound, ControlFlow, Range};
 use std::sync::Arc;
 
 /// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small batches is flushed earlier.
-const SPILLED_MAX: usize = 300_000;
+const EVICTED_MAX: usize = 300_000;
 
 /// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
 /// rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LogBounds {
+pub struct LogOffsetBounds {
     /// The first offset.
     pub start: i64,
     /// The offset after the last record.
@@ -36,7 +36,7 @@ pub struct LogBounds {
 
 /// What a truncation removes from a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Truncation {
+pub enum TruncateEffect {
     /// The log already ends there or before.
     Nothing,
     /// Batches at and above the offset are removed.
@@ -45,7 +45,7 @@ pub enum Truncation {
     All(i64),
 }
 
-impl LogBounds {
+impl LogOffsetBounds {
     /// Appends a batch.
     ///
     /// # Panics
@@ -56,16 +56,16 @@ impl LogBounds {
     }
 
     /// Moves the end back.
-    pub fn truncate(&mut self, end_offset: i64) -> Truncation {
+    pub fn truncate(&mut self, end_offset: i64) -> TruncateEffect {
         if end_offset >= self.end {
-            return Truncation::Nothing;
+            return TruncateEffect::Nothing;
         }
         self.end = end_offset;
         if end_offset <= self.start {
             self.start = end_offset;
-            return Truncation::All(end_offset);
+            return TruncateEffect::All(end_offset);
         }
-        Truncation::To(end_offset)
+        TruncateEffect::To(end_offset)
     }
 
     /// Moves the start forward. Returns whether it moved.
@@ -78,25 +78,25 @@ impl LogBounds {
 
     /// Restarts at an offset.
     pub fn reset(&mut self, offset: i64) {
-        *self = LogBounds { start: offset, end: offset };
+        *self = LogOffsetBounds { start: offset, end: offset };
     }
 }
 
 /// A batch in memory and the number of the write that brought it.
 #[derive(Debug, Clone)]
-pub struct HotBatch {
+pub struct CachedBatch {
     pub batch: Batch,
     /// Its write.
-    pub op: OpNumber,
+    pub op: WriteSeq,
     /// The last compaction that changed it or removed what was before it; 0 if there was none.
-    pub rewritten: OpNumber,
+    pub rewritten: WriteSeq,
     /// Compaction has created it: the journal has no write of its own for it.
     is_compacted: bool,
 }
 
 /// A batch that only the journal holds: written, gone from memory, and not flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SpilledBatch {
+pub struct EvictedBatch {
     /// Its first offset.
     pub base_offset: i64,
     /// The offset after its last record.
@@ -104,9 +104,9 @@ pub struct SpilledBatch {
     /// Its size in bytes.
     pub size: u32,
     /// Its write.
-    pub op: OpNumber,
+    pub op: WriteSeq,
     /// Once this write is flushed, the batch can be read from the database.
-    until: OpNumber,
+    until: WriteSeq,
 }
 
 /// One log in memory.
@@ -117,57 +117,57 @@ pub struct CachedLog {
     /// The topic's name when it was made.
     pub topic: Arc<str>,
     /// Its first and last offsets.
-    pub extent: LogBounds,
+    pub bounds: LogOffsetBounds,
     /// The database holds the batches that end at or below this offset; whatever it has beyond is out of date.
     pub cold_end: i64,
     /// The batches that only the journal holds, in order.
-    spilled: VecDeque<SpilledBatch>,
+    evicted: VecDeque<EvictedBatch>,
     /// Nothing below this offset is in memory.
     pub hot_start: i64,
     /// The batches in memory, in order.
-    pub hot: VecDeque<HotBatch>,
+    pub hot: VecDeque<CachedBatch>,
     /// Compacted batches that are neither in memory nor flushed.
     pub overlay: CompactionOverlay,
 }
 
 impl CachedLog {
     /// A log of which nothing is in memory.
-    pub fn cold(partition: PartitionId, topic: &str, extent: LogBounds) -> CachedLog {
+    pub fn uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> CachedLog {
         CachedLog {
             partition,
             topic: Arc::from(topic),
-            extent,
-            cold_end: extent.end,
-            spilled: VecDeque::new(),
-            hot_start: extent.end,
+            bounds,
+            cold_end: bounds.end,
+            evicted: VecDeque::new(),
+            hot_start: bounds.end,
             hot: VecDeque::new(),
             overlay: CompactionOverlay::default(),
         }
     }
 
     /// The index of the first hot batch that holds `from` or lies after it.
-    fn first_hot(&self, from: i64) -> usize {
+    fn first_cached_index(&self, from: i64) -> usize {
         self.hot.partition_point(|hot| hot.batch.header.last_offset() < from)
     }
 
     /// The hot batches from the one that holds `from` (or the first after it) on.
-    pub fn hot_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
-        self.hot.range(self.first_hot(from)..).map(|hot| &hot.batch)
+    pub fn cached_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
+        self.hot.range(self.first_cached_index(from)..).map(|hot| &hot.batch)
     }
 
     /// The hot batches that begin within an offset range.
-    pub fn hot_in(&self, range: &Range<i64>) -> impl Iterator<Item = &HotBatch> {
-        self.hot.range(self.hot_indexes(range))
+    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedBatch> {
+        self.hot.range(self.cached_indexes(range))
     }
 
-    fn hot_indexes(&self, range: &Range<i64>) -> Range<usize> {
+    fn cached_indexes(&self, range: &Range<i64>) -> Range<usize> {
         let index_of = |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
         index_of(range.start)..index_of(range.end)
     }
 
     /// Replaces the hot batches within a range.
-    fn replace_hot(&mut self, range: &Range<i64>, batches: Vec<HotBatch>) {
-        let indexes = self.hot_indexes(range);
+    fn replace_cached(&mut self, range: &Range<i64>, batches: Vec<CachedBatch>) {
+        let indexes = self.cached_indexes(range);
         let after = self.hot.split_off(indexes.end);
         self.hot.truncate(indexes.start);
         self.hot.extend(batches);
@@ -175,42 +175,42 @@ impl CachedLog {
     }
 
     /// Whether there may be a batch at or after `from` that is not in memory.
-    pub fn is_cold_at(&self, from: i64) -> bool {
-        from < self.hot_start && self.extent.start < self.hot_start
+    pub fn is_uncached_at(&self, from: i64) -> bool {
+        from < self.hot_start && self.bounds.start < self.hot_start
     }
 
     /// The batches that only the journal holds and that end within an offset range.
-    pub fn spilled_in(&self, range: &Range<i64>) -> impl Iterator<Item = &SpilledBatch> {
-        let from = self.spilled.partition_point(|spilled| spilled.next_offset <= range.start);
-        let to = self.spilled.partition_point(|spilled| spilled.next_offset <= range.end);
-        self.spilled.range(from.min(to)..to)
+    pub fn evicted_in(&self, range: &Range<i64>) -> impl Iterator<Item = &EvictedBatch> {
+        let from = self.evicted.partition_point(|spilled| spilled.next_offset <= range.start);
+        let to = self.evicted.partition_point(|spilled| spilled.next_offset <= range.end);
+        self.evicted.range(from.min(to)..to)
     }
 
     /// The end offset of what was written up to and with write number `op`.
-    pub fn end_at(&self, op: OpNumber) -> i64 {
+    pub fn end_offset_at(&self, op: WriteSeq) -> i64 {
         let hot = self.hot.partition_point(|hot| hot.op <= op);
-        let spilled = self.spilled.partition_point(|spilled| spilled.op <= op);
-        if hot == self.hot.len() && spilled == self.spilled.len() {
-            return self.extent.end;
+        let spilled = self.evicted.partition_point(|spilled| spilled.op <= op);
+        if hot == self.hot.len() && spilled == self.evicted.len() {
+            return self.bounds.end;
         }
         let end = match (hot, spilled) {
             (0, 0) => self.cold_end,
-            (0, spilled) => self.spilled[spilled - 1].next_offset,
+            (0, spilled) => self.evicted[spilled - 1].next_offset,
             (hot, _) => self.hot[hot - 1].batch.header.next_offset(),
         };
-        end.clamp(self.extent.start, self.extent.end)
+        end.clamp(self.bounds.start, self.bounds.end)
     }
 
     /// The first hot batch leaves the memory.
-    fn spill_first(&mut self, flushed: OpNumber) {
-        let Some(HotBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
+    fn evict_first(&mut self, flushed: WriteSeq) {
+        let Some(CachedBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
         self.hot_start = batch.header.next_offset();
         let until = op.max(rewritten);
-        if until <= flushed && self.spilled.is_empty() {
+        if until <= flushed && self.evicted.is_empty() {
             self.cold_end = self.hot_start;
             return;
         }
-        self.spilled.push_back(SpilledBatch {
+        self.evicted.push_back(EvictedBatch {
             base_offset: batch.header.base_offset,
             next_offset: self.hot_start,
             size: u32::try_from(batch.size()).expect("a batch below 4 GiB"),
@@ -220,10 +220,10 @@ impl CachedLog {
     }
 
     /// Forgets batches that are in the database now.
-    fn forget_spilled(&mut self, flushed: OpNumber) {
-        while let Some(first) = self.spilled.front().filter(|first| first.until <= flushed) {
+    fn drop_flushed(&mut self, flushed: WriteSeq) {
+        while let Some(first) = self.evicted.front().filter(|first| first.until <= flushed) {
             self.cold_end = first.next_offset;
-            self.spilled.pop_front();
+            self.evicted.pop_front();
         }
     }
 
@@ -232,26 +232,26 @@ impl CachedLog {
     }
 }
 
-/// All logs and named values of a broker.
+/// The part of a broker's store that is in memory: all logs with their newest batches, and all named values.
 #[derive(Debug, Clone, Default)]
 pub struct StoreCache {
     logs: BTreeMap<LogId, CachedLog>,
     meta: BTreeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
     /// skipped. `None`: never evicts.
-    order: Option<VecDeque<(OpNumber, LogId)>>,
+    eviction_order: Option<VecDeque<(WriteSeq, LogId)>>,
     /// Logs that have something in their overlay, or in the journal alone.
     unflushed: BTreeSet<LogId>,
     /// The last flush that they know of.
-    flushed: OpNumber,
+    flushed: WriteSeq,
     hot_bytes: u64,
     /// Batches that only the journal holds.
-    spilled: usize,
+    evicted_count: usize,
 }
 
 impl StoreCache {
     pub fn with_eviction(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
-        StoreCache { logs, meta, order: Some(VecDeque::new()), ..StoreCache::default() }
+        StoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..StoreCache::default() }
     }
 
     /// Bytes of batches in memory.
@@ -261,7 +261,7 @@ impl StoreCache {
 
     /// Whether a flush has to come before more batches can leave the memory.
     pub fn needs_flush(&self) -> bool {
-        self.spilled >= SPILLED_MAX
+        self.evicted_count >= EVICTED_MAX
     }
 
     /// A log, if it exists.
@@ -275,13 +275,13 @@ impl StoreCache {
     }
 
     /// What is known of every log.
-    pub fn infos(&self) -> Vec<LogInfo> {
-        self.iter().map(|(id, log)| info(id, log, log.extent.end)).collect()
+    pub fn log_infos(&self) -> Vec<StoreLogSummary> {
+        self.iter().map(|(id, log)| log_info(id, log, log.bounds.end)).collect()
     }
 
     /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
-    pub fn infos_at(&self, op: OpNumber) -> Vec<LogInfo> {
-        self.iter().map(|(id, log)| info(id, log, log.end_at(op))).collect()
+    pub fn log_infos_at(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
+        self.iter().map(|(id, log)| log_info(id, log, log.end_offset_at(op))).collect()
     }
 
     pub fn meta(&self, key: &str) -> Option<Bytes> {
@@ -298,10 +298,10 @@ impl StoreCache {
     ///
     /// # Panics
     /// If a log is made twice, or a batch begins below its log's end.
-    pub fn apply(&mut self, op: &StorageOp, number: OpNumber) {
+    pub fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let made = CachedLog::cold(*partition, topic, LogBounds { start: 0, end: 0 });
+                let made = CachedLog::uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
             StorageOp::DeleteLog { log } => self.delete(*log),
@@ -313,9 +313,9 @@ impl StoreCache {
             }
             StorageOp::Reset { log, offset } => {
                 if let Some(found) = self.logs.get_mut(log) {
-                    found.extent.reset(*offset);
-                    self.spilled -= found.spilled.len();
-                    self.hot_bytes -= clear(found);
+                    found.bounds.reset(*offset);
+                    self.evicted_count -= found.evicted.len();
+                    self.hot_bytes -= clear_log(found);
                 }
             }
             StorageOp::PutMeta { key, value } => {
@@ -330,36 +330,36 @@ impl StoreCache {
     fn delete(&mut self, log: LogId) {
         if let Some(removed) = self.logs.remove(&log) {
             self.hot_bytes -= removed.bytes();
-            self.spilled -= removed.spilled.len();
+            self.evicted_count -= removed.evicted.len();
             for key in self.meta_keys(&meta_prefix(log)) {
                 self.meta.remove(&key);
             }
         }
     }
 
-    fn append(&mut self, log: LogId, batch: &Batch, number: OpNumber) {
+    fn append(&mut self, log: LogId, batch: &Batch, number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        found.extent.append(&batch.header);
-        found.hot.push_back(HotBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        found.bounds.append(&batch.header);
+        found.hot.push_back(CachedBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
         self.hot_bytes += batch_bytes(batch);
-        if let Some(order) = &mut self.order {
+        if let Some(order) = &mut self.eviction_order {
             order.push_back((number, log));
         }
     }
 
     fn truncate(&mut self, log: LogId, end_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        match found.extent.truncate(end_offset) {
-            Truncation::Nothing => {}
-            Truncation::All(_) => {
-                self.spilled -= found.spilled.len();
-                self.hot_bytes -= clear(found);
+        match found.bounds.truncate(end_offset) {
+            TruncateEffect::Nothing => {}
+            TruncateEffect::All(_) => {
+                self.evicted_count -= found.evicted.len();
+                self.hot_bytes -= clear_log(found);
             }
-            Truncation::To(end) => {
+            TruncateEffect::To(end) => {
                 let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
                 self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
-                let retained = found.spilled.partition_point(|spilled| spilled.next_offset <= end);
-                self.spilled -= found.spilled.drain(retained..).count();
+                let retained = found.evicted.partition_point(|spilled| spilled.next_offset <= end);
+                self.evicted_count -= found.evicted.drain(retained..).count();
                 found.cold_end = found.cold_end.min(end);
                 found.hot_start = found.hot_start.min(end);
                 self.hot_bytes -= found.overlay.truncate(end);
@@ -369,84 +369,84 @@ impl StoreCache {
 
     fn trim(&mut self, log: LogId, start_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        if found.extent.trim(start_offset) {
-            let start = found.extent.start;
-            let removed = found.first_hot(start);
+        if found.bounds.trim(start_offset) {
+            let start = found.bounds.start;
+            let removed = found.first_cached_index(start);
             self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
-            let removed = found.spilled.partition_point(|spilled| spilled.next_offset <= start);
-            self.spilled -= found.spilled.drain(..removed).count();
+            let removed = found.evicted.partition_point(|spilled| spilled.next_offset <= start);
+            self.evicted_count -= found.evicted.drain(..removed).count();
         }
     }
 
-    fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: OpNumber) {
+    fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.bytes();
         // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
-        let op = found.hot_in(range).last().map(|hot| hot.op);
+        let op = found.cached_in(range).last().map(|hot| hot.op);
         let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made = |batch: &Batch| HotBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
+            let made = |batch: &Batch| CachedBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
             let hot = hot.map(made).collect();
-            found.replace_hot(range, hot);
+            found.replace_cached(range, hot);
         }
-        let next = found.hot_indexes(range).end;
+        let next = found.cached_indexes(range).end;
         if let Some(next) = found.hot.get_mut(next) {
             next.rewritten = number;
         }
         if range.start < found.hot_start {
-            found.overlay.put(range.start..range.end.min(found.hot_start), cold, number);
+            found.overlay.replace_range(range.start..range.end.min(found.hot_start), cold, number);
             self.unflushed.insert(log);
         }
         self.hot_bytes = self.hot_bytes + found.bytes() - before;
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn restore_hot(&mut self, log: LogId, range: Range<i64>, batches: Vec<HotBatch>) {
+    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.bytes();
-        found.replace_hot(&range, batches);
+        found.replace_cached(&range, batches);
         self.hot_bytes = self.hot_bytes + found.bytes() - before;
     }
 
     /// Forgets what was needed only until a flush.
-    fn forget_flushed(&mut self, flushed: OpNumber) {
+    fn drop_flushed(&mut self, flushed: WriteSeq) {
         if flushed == self.flushed {
             return;
         }
         self.flushed = flushed;
-        let StoreCache { unflushed, logs, hot_bytes, spilled, .. } = self;
+        let StoreCache { unflushed, logs, hot_bytes, evicted_count, .. } = self;
         unflushed.retain(|log| {
             let Some(found) = logs.get_mut(log) else { return false };
             *hot_bytes -= found.overlay.drop_flushed(flushed);
-            *spilled -= found.spilled.len();
-            found.forget_spilled(flushed);
-            *spilled += found.spilled.len();
-            !found.overlay.is_empty() || !found.spilled.is_empty()
+            *evicted_count -= found.evicted.len();
+            found.drop_flushed(flushed);
+            *evicted_count += found.evicted.len();
+            !found.overlay.is_empty() || !found.evicted.is_empty()
         });
     }
 
     /// Removes batches from memory that are in the journal (write number at most `journaled`), the oldest first, until
     /// at most `keep_bytes` are left. Writes up to `flushed` are in the database.
-    pub fn evict(&mut self, keep_bytes: u64, flushed: OpNumber, journaled: OpNumber) {
-        self.forget_flushed(flushed);
-        let Some(order) = &mut self.order else { return };
+    pub fn evict(&mut self, keep_bytes: u64, flushed: WriteSeq, journaled: WriteSeq) {
+        self.drop_flushed(flushed);
+        let Some(order) = &mut self.eviction_order else { return };
         while self.hot_bytes > keep_bytes
             && let Some(&(op, log)) = order.front().filter(|(op, _)| *op <= journaled)
         {
             if let Some(found) = self.logs.get_mut(&log) {
                 while let Some(first) = found.hot.front().filter(|hot| hot.op <= op) {
                     // A compacted batch is nowhere else until its flush, and cannot follow batches that are only in the journal.
-                    let must_stay = first.is_compacted && (first.rewritten > flushed || !found.spilled.is_empty());
-                    if must_stay || self.spilled >= SPILLED_MAX && first.op > flushed {
+                    let must_stay = first.is_compacted && (first.rewritten > flushed || !found.evicted.is_empty());
+                    if must_stay || self.evicted_count >= EVICTED_MAX && first.op > flushed {
                         return;
                     }
                     self.hot_bytes -= batch_bytes(&first.batch);
-                    let before = found.spilled.len();
-                    found.spill_first(flushed);
-                    if found.spilled.len() > before {
-                        self.spilled += 1;
+                    let before = found.evicted.len();
+                    found.evict_first(flushed);
+                    if found.evicted.len() > before {
+                        self.evicted_count += 1;
                         self.unflushed.insert(log);
                     }
                 }
@@ -480,7 +480,7 @@ impl StoreCache {
 
 /// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
 /// were added.
-pub fn collect_within<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
+pub fn collect_up_to<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
     let mut taken: usize = into.iter().map(Batch::size).sum();
     for batch in batches {
         taken = taken.saturating_add(batch.size());
@@ -513,22 +513,22 @@ pub fn meta_owner(key: &str) -> Option<LogId> {
     key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
 }
 
-fn clear(log: &mut CachedLog) -> u64 {
+fn clear_log(log: &mut CachedLog) -> u64 {
     let bytes = log.bytes();
     log.hot.clear();
-    log.spilled.clear();
+    log.evicted.clear();
     log.overlay = CompactionOverlay::default();
-    log.cold_end = log.extent.end;
-    log.hot_start = log.extent.end;
+    log.cold_end = log.bounds.end;
+    log.hot_start = log.bounds.end;
     bytes
 }
 
-fn info(id: LogId, log: &CachedLog, end_offset: i64) -> LogInfo {
-    LogInfo {
+fn log_info(id: LogId, log: &CachedLog, end_offset: i64) -> StoreLogSummary {
+    StoreLogSummary {
         log: id,
         partition: log.partition,
         topic: log.topic.to_string(),
-        start_offset: log.extent.start,
-        end_offset: end_offset.max(log.extent.start),
+        start_offset: log.bounds.start,
+        end_offset: end_offset.max(log.bounds.start),
     }
 }

@@ -10,7 +10,7 @@ const CELL_BYTES_MAX: usize = 64 << 20;
 
 /// The place of the next byte.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CellState {
+enum CsvParseState {
     /// Before the first character of a cell.
     Start,
     /// In a cell without quotes.
@@ -26,7 +26,7 @@ enum CellState {
 pub struct CsvNormalizer<R> {
     input: R,
     separator: u8,
-    state: CellState,
+    state: CsvParseState,
     /// Blanks that belong to the cell only if more text follows.
     blanks: usize,
     /// The quoted cell's length, in bytes.
@@ -38,7 +38,7 @@ pub struct CsvNormalizer<R> {
     is_blank: bool,
     /// The line of the last opening quote.
     quote_line: u64,
-    ready: Vec<u8>,
+    output: Vec<u8>,
     consumed: usize,
 }
 
@@ -48,14 +48,14 @@ impl<R: BufRead> CsvNormalizer<R> {
         CsvNormalizer {
             input,
             separator,
-            state: CellState::Start,
+            state: CsvParseState::Start,
             blanks: 0,
             length: 0,
             is_return: false,
             line,
             is_blank: true,
             quote_line: line,
-            ready: Vec::new(),
+            output: Vec::new(),
             consumed: 0,
         }
     }
@@ -63,14 +63,14 @@ impl<R: BufRead> CsvNormalizer<R> {
     fn push_byte(&mut self, byte: u8) -> Result<(), String> {
         let was_return = std::mem::replace(&mut self.is_return, byte == b'\r');
         self.line += u64::from(was_return || byte == b'\n');
-        if self.state == CellState::Quoted {
+        if self.state == CsvParseState::Quoted {
             self.length += 1;
             if self.length > CELL_BYTES_MAX {
                 return Err(self.unclosed_quote_error());
             }
-            self.ready.push(byte);
+            self.output.push(byte);
             if byte == b'"' {
-                self.state = CellState::Quote;
+                self.state = CsvParseState::Quote;
             }
             return Ok(());
         }
@@ -80,35 +80,35 @@ impl<R: BufRead> CsvNormalizer<R> {
         let is_end = b"\r\n".contains(&byte);
         if byte == self.separator || is_end {
             if is_end && self.is_blank {
-                self.ready.push(self.separator);
+                self.output.push(self.separator);
             }
-            self.ready.push(if is_end { b'\n' } else { byte });
-            (self.state, self.blanks, self.is_blank) = (CellState::Start, 0, is_end);
+            self.output.push(if is_end { b'\n' } else { byte });
+            (self.state, self.blanks, self.is_blank) = (CsvParseState::Start, 0, is_end);
             return Ok(());
         }
         self.is_blank &= byte == b' ';
         match (self.state, byte) {
-            (CellState::Start | CellState::Closed, b' ') => {}
-            (CellState::Quote, b' ') => self.state = CellState::Closed,
-            (CellState::Plain, b' ') => self.blanks += 1,
-            (CellState::Start, b'"') => {
-                (self.state, self.length, self.quote_line) = (CellState::Quoted, 0, self.line);
-                self.ready.push(byte);
+            (CsvParseState::Start | CsvParseState::Closed, b' ') => {}
+            (CsvParseState::Quote, b' ') => self.state = CsvParseState::Closed,
+            (CsvParseState::Plain, b' ') => self.blanks += 1,
+            (CsvParseState::Start, b'"') => {
+                (self.state, self.length, self.quote_line) = (CsvParseState::Quoted, 0, self.line);
+                self.output.push(byte);
             }
-            (CellState::Quote, b'"') => {
-                self.state = CellState::Quoted;
-                self.ready.push(byte);
+            (CsvParseState::Quote, b'"') => {
+                self.state = CsvParseState::Quoted;
+                self.output.push(byte);
             }
-            (CellState::Quote | CellState::Closed, _) => {
+            (CsvParseState::Quote | CsvParseState::Closed, _) => {
                 let line = self.line;
                 return Err(format!(
                     "line {line}: text after a closing quote: a quote inside of quotes is written twice"
                 ));
             }
             _ => {
-                self.state = CellState::Plain;
-                self.ready.extend(std::iter::repeat_n(b' ', std::mem::take(&mut self.blanks)));
-                self.ready.push(byte);
+                self.state = CsvParseState::Plain;
+                self.output.extend(std::iter::repeat_n(b' ', std::mem::take(&mut self.blanks)));
+                self.output.push(byte);
             }
         }
         Ok(())
@@ -121,12 +121,12 @@ impl<R: BufRead> CsvNormalizer<R> {
 
 impl<R: BufRead> Read for CsvNormalizer<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.consumed == self.ready.len() {
-            self.ready.clear();
+        while self.consumed == self.output.len() {
+            self.output.clear();
             self.consumed = 0;
             let chunk = self.input.fill_buf()?.to_vec();
             if chunk.is_empty() {
-                return if self.state == CellState::Quoted {
+                return if self.state == CsvParseState::Quoted {
                     Err(io::Error::other(self.unclosed_quote_error()))
                 } else {
                     Ok(0)
@@ -135,8 +135,8 @@ impl<R: BufRead> Read for CsvNormalizer<R> {
             self.input.consume(chunk.len());
             chunk.iter().try_for_each(|byte| self.push_byte(*byte)).map_err(io::Error::other)?;
         }
-        let count = into.len().min(self.ready.len() - self.consumed);
-        into[..count].copy_from_slice(&self.ready[self.consumed..self.consumed + count]);
+        let count = into.len().min(self.output.len() - self.consumed);
+        into[..count].copy_from_slice(&self.output[self.consumed..self.consumed + count]);
         self.consumed += count;
         Ok(count)
     }

@@ -4,7 +4,7 @@
 //! ignored unless they are in quotes. Each row and each error has its line number in the file.
 
 use super::csv_normalizer::CsvNormalizer;
-use super::{DecodingReader, as_utf8};
+use super::{BomDecodingReader, as_utf8};
 use csv::ByteRecord;
 use std::io::{BufRead, BufReader, Chain, Cursor, Read};
 
@@ -15,7 +15,7 @@ const HEADER_BYTES_MAX: u64 = 1 << 20;
 
 /// What to do if a header contains both semicolons and commas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MixedSeparators {
+pub enum MixedSeparatorPolicy {
     /// Return an error: the user has to choose.
     Reject,
     /// Use the more frequent one.
@@ -23,23 +23,23 @@ pub enum MixedSeparators {
 }
 
 /// The bytes read to find the separator, and the rest.
-type RewoundInput<R> = Chain<Cursor<Vec<u8>>, BufReader<DecodingReader<R>>>;
+type PeekedInput<R> = Chain<Cursor<Vec<u8>>, BufReader<BomDecodingReader<R>>>;
 
 /// Reads the rows of a CSV table with their line numbers, and detects the separator.
-pub struct CsvRows<R> {
-    rows: csv::Reader<CsvNormalizer<BufReader<RewoundInput<R>>>>,
+pub struct CsvRowReader<R> {
+    rows: csv::Reader<CsvNormalizer<BufReader<PeekedInput<R>>>>,
     separator: u8,
     /// Lines before the first row.
     skipped: u64,
 }
 
-impl<R: Read> CsvRows<R> {
+impl<R: Read> CsvRowReader<R> {
     /// Opens a table. `separator` is the user's choice, if there is one.
     ///
     /// # Errors
     /// If it cannot be read, or its separator is unknown.
-    pub fn open(input: R, separator: Option<u8>, mixed: MixedSeparators) -> Result<CsvRows<R>, String> {
-        let mut input = BufReader::with_capacity(1 << 16, DecodingReader::new(input));
+    pub fn open(input: R, separator: Option<u8>, mixed: MixedSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
+        let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
         let (mut first, mut skipped) = (first_line(&mut input)?, 0);
         while !first.is_empty() && first.trim_ascii().is_empty() {
             (first, skipped) = (first_line(&mut input)?, skipped + 1);
@@ -58,7 +58,7 @@ impl<R: Read> CsvRows<R> {
         };
         let cells = CsvNormalizer::new(BufReader::new(Cursor::new(first).chain(input)), separator, 1 + skipped);
         let rows = csv::ReaderBuilder::new().delimiter(separator).has_headers(false).flexible(true).from_reader(cells);
-        Ok(CsvRows { rows, separator, skipped })
+        Ok(CsvRowReader { rows, separator, skipped })
     }
 
     /// The separator of its cells.
@@ -70,7 +70,7 @@ impl<R: Read> CsvRows<R> {
     ///
     /// # Errors
     /// What is wrong with the row, and its line.
-    pub fn next(&mut self, row: &mut ByteRecord) -> Result<Option<u64>, String> {
+    pub fn read_row(&mut self, row: &mut ByteRecord) -> Result<Option<u64>, String> {
         let is_there = self.rows.read_byte_record(row).map_err(|error| match error.kind() {
             // The message of `CsvNormalizer`, without the text that the library adds.
             csv::ErrorKind::Io(error) => error.to_string(),
@@ -87,7 +87,7 @@ fn first_line(input: &mut impl BufRead) -> Result<Vec<u8>, String> {
 }
 
 /// The separator of a header.
-fn detect_separator(line: &[u8], mixed: MixedSeparators) -> Result<u8, String> {
+fn detect_separator(line: &[u8], mixed: MixedSeparatorPolicy) -> Result<u8, String> {
     let mut is_quoted = false;
     let mut counts = [0_usize; SEPARATORS.len()];
     for byte in line.iter().take_while(|byte| **byte != b'\r') {
@@ -102,11 +102,13 @@ fn detect_separator(line: &[u8], mixed: MixedSeparators) -> Result<u8, String> {
         _ if tabs > 0 => Ok(b'\t'),
         _ if semicolons == 0 => Ok(b','),
         _ if commas == 0 => Ok(b';'),
-        MixedSeparators::UseMostFrequent if semicolons != commas => Ok(if semicolons > commas { b';' } else { b',' }),
-        MixedSeparators::UseMostFrequent => {
+        MixedSeparatorPolicy::UseMostFrequent if semicolons != commas => {
+            Ok(if semicolons > commas { b';' } else { b',' })
+        }
+        MixedSeparatorPolicy::UseMostFrequent => {
             Err("; and , stand in the header: a line `sep=;` before it names the separator".to_owned())
         }
-        MixedSeparators::Reject => {
+        MixedSeparatorPolicy::Reject => {
             Err("both ; and , are in the header: name the separator with --separator".to_owned())
         }
     }

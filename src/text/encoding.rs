@@ -7,7 +7,7 @@ use std::io::{self, Read};
 
 /// The encoding of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encoding {
+pub enum TextEncoding {
     /// UTF-8, or bytes of any kind.
     Plain,
     /// UTF-8 with a byte-order mark.
@@ -19,40 +19,40 @@ pub enum Encoding {
 }
 
 /// Every byte-order mark.
-const BYTE_ORDER_MARKS: [(&[u8], Encoding); 3] = [
-    (&[0xEF, 0xBB, 0xBF], Encoding::Utf8Bom),
-    (&[0xFF, 0xFE], Encoding::Utf16Little),
-    (&[0xFE, 0xFF], Encoding::Utf16Big),
+const BYTE_ORDER_MARKS: [(&[u8], TextEncoding); 3] = [
+    (&[0xEF, 0xBB, 0xBF], TextEncoding::Utf8Bom),
+    (&[0xFF, 0xFE], TextEncoding::Utf16Little),
+    (&[0xFE, 0xFF], TextEncoding::Utf16Big),
 ];
 
 /// How much UTF-16 is read at once, in bytes.
 const CHUNK: usize = 1 << 14;
 
 /// An input without its byte-order mark, and UTF-16 as UTF-8.
-pub struct DecodingReader<R> {
+pub struct BomDecodingReader<R> {
     input: R,
     /// `None` until the first bytes are read.
-    encoding: Option<Encoding>,
-    /// Decoded bytes; those from `given` on are not returned yet.
+    encoding: Option<TextEncoding>,
+    /// Decoded bytes; those from `consumed` on are not returned yet.
     ready: Vec<u8>,
     consumed: usize,
     /// The first bytes of an incomplete UTF-16 character.
     partial: Vec<u8>,
 }
 
-impl<R: Read> DecodingReader<R> {
+impl<R: Read> BomDecodingReader<R> {
     /// A new input, not read yet.
-    pub fn new(input: R) -> DecodingReader<R> {
-        DecodingReader { input, encoding: None, ready: Vec::new(), consumed: 0, partial: Vec::new() }
+    pub fn new(input: R) -> BomDecodingReader<R> {
+        BomDecodingReader { input, encoding: None, ready: Vec::new(), consumed: 0, partial: Vec::new() }
     }
 
     /// Its encoding, known after the first read.
-    pub fn encoding(&self) -> Encoding {
-        self.encoding.unwrap_or(Encoding::Plain)
+    pub fn encoding(&self) -> TextEncoding {
+        self.encoding.unwrap_or(TextEncoding::Plain)
     }
 
     /// Reads byte by byte while a mark is possible: one typed line has to be enough.
-    fn detect_encoding(&mut self) -> io::Result<Encoding> {
+    fn detect_encoding(&mut self) -> io::Result<TextEncoding> {
         let mut prefix = Vec::new();
         loop {
             if let Some((_, encoding)) = BYTE_ORDER_MARKS.iter().find(|(mark, _)| *mark == prefix) {
@@ -62,14 +62,14 @@ impl<R: Read> DecodingReader<R> {
             let may_come = BYTE_ORDER_MARKS.iter().any(|(mark, _)| mark.starts_with(&prefix));
             if !may_come || read_some(&mut self.input, &mut byte)? == 0 {
                 self.ready = prefix;
-                return Ok(Encoding::Plain);
+                return Ok(TextEncoding::Plain);
             }
             prefix.extend(byte);
         }
     }
 
     /// Decodes the next chunk of UTF-16; `ready` is empty at the end of the input.
-    fn decode(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<()> {
+    fn decode_utf16_chunk(&mut self, unit: fn([u8; 2]) -> u16) -> io::Result<()> {
         self.ready.clear();
         self.consumed = 0;
         while self.ready.is_empty() {
@@ -104,7 +104,7 @@ fn read_some(input: &mut impl Read, into: &mut [u8]) -> io::Result<usize> {
     }
 }
 
-impl<R: Read> Read for DecodingReader<R> {
+impl<R: Read> Read for BomDecodingReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let encoding = match self.encoding {
             Some(encoding) => encoding,
@@ -116,9 +116,9 @@ impl<R: Read> Read for DecodingReader<R> {
         };
         if self.consumed == self.ready.len() {
             match encoding {
-                Encoding::Plain | Encoding::Utf8Bom => return self.input.read(into),
-                Encoding::Utf16Little => self.decode(u16::from_le_bytes)?,
-                Encoding::Utf16Big => self.decode(u16::from_be_bytes)?,
+                TextEncoding::Plain | TextEncoding::Utf8Bom => return self.input.read(into),
+                TextEncoding::Utf16Little => self.decode_utf16_chunk(u16::from_le_bytes)?,
+                TextEncoding::Utf16Big => self.decode_utf16_chunk(u16::from_be_bytes)?,
             }
         }
         let count = into.len().min(self.ready.len() - self.consumed);
@@ -152,39 +152,39 @@ mod tests {
         }
     }
 
-    fn utf16(as_utf8: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-        as_utf8.encode_utf16().flat_map(bytes).collect()
+    fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(bytes).collect()
     }
 
     #[test]
-    fn whatever_it_is_saved_as_it_is_the_same_text() {
-        let as_utf8 = "näme,💡\nx\n";
+    fn every_encoding_gives_the_same_text() {
+        let text = "näme,💡\nx\n";
         for saved in [
-            as_utf8.as_bytes().to_vec(),
-            [&b"\xEF\xBB\xBF"[..], as_utf8.as_bytes()].concat(),
-            utf16(&format!("\u{FEFF}{as_utf8}"), u16::to_le_bytes),
-            utf16(&format!("\u{FEFF}{as_utf8}"), u16::to_be_bytes),
+            text.as_bytes().to_vec(),
+            [&b"\xEF\xBB\xBF"[..], text.as_bytes()].concat(),
+            utf16(&format!("\u{FEFF}{text}"), u16::to_le_bytes),
+            utf16(&format!("\u{FEFF}{text}"), u16::to_be_bytes),
         ] {
             let mut read = String::new();
-            DecodingReader::new(ByteByByteReader(&saved, false)).read_to_string(&mut read).expect("text");
-            assert_eq!(read, as_utf8, "{saved:?}");
+            BomDecodingReader::new(ByteByByteReader(&saved, false)).read_to_string(&mut read).expect("text");
+            assert_eq!(read, text, "{saved:?}");
         }
         let cut = &utf16("\u{FEFF}ab", u16::to_le_bytes)[..5];
-        assert_eq!(io::read_to_string(DecodingReader::new(cut)).expect("text"), "a\u{FFFD}");
+        assert_eq!(io::read_to_string(BomDecodingReader::new(cut)).expect("text"), "a\u{FFFD}");
     }
 
     #[test]
     fn bytes_without_a_mark_pass_as_they_are() {
         for bytes in [&b""[..], b"\xEF", b"\xEF\xBBx", b"\xFF\xFF\x00", b"a\x00b\x00", b"\xE9t\xE9"] {
             let mut read = Vec::new();
-            DecodingReader::new(bytes).read_to_end(&mut read).expect("read");
+            BomDecodingReader::new(bytes).read_to_end(&mut read).expect("read");
             assert_eq!(read, bytes);
         }
     }
 
     #[test]
-    fn a_line_that_was_typed_is_not_kept_waiting_for_the_next() {
-        let mut input = DecodingReader::new(ByteByByteReader(b"\n", true));
+    fn a_typed_line_is_returned_without_waiting_for_the_next() {
+        let mut input = BomDecodingReader::new(ByteByByteReader(b"\n", true));
         assert_eq!(input.read(&mut [0; 8]).expect("what was typed"), 1);
     }
 }

@@ -1,6 +1,6 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`stdout`], [`stderr`] or [`controls`] (`tests/it/tidy.rs` checks it). A terminal
+//! Invariants: all output goes through [`stdout`], [`stderr`] or [`escape_controls`] (`tests/it/tidy.rs` checks it). A terminal
 //! gets no control character but line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.
@@ -11,28 +11,28 @@ use std::sync::LazyLock;
 
 /// A standard stream that escapes control characters if it is a terminal. Each write has to end with a whole character.
 #[derive(Debug)]
-pub struct Escaping<W> {
+pub struct EscapingWriter<W> {
     stream: W,
     is_terminal: bool,
 }
 
 /// Standard output.
-pub fn stdout() -> Escaping<Stdout> {
+pub fn stdout() -> EscapingWriter<Stdout> {
     static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
-    Escaping { stream: io::stdout(), is_terminal: *IS_TERMINAL }
+    EscapingWriter { stream: io::stdout(), is_terminal: *IS_TERMINAL }
 }
 
 /// Standard error.
-pub fn stderr() -> Escaping<Stderr> {
-    Escaping { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
+pub fn stderr() -> EscapingWriter<Stderr> {
+    EscapingWriter { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
 }
 
-impl<W: Write> Write for Escaping<W> {
+impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !self.is_terminal {
             return self.stream.write(bytes);
         }
-        self.stream.write_all(controls(bytes).as_bytes()).map(|()| bytes.len())
+        self.stream.write_all(escape_controls(bytes).as_bytes()).map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -40,7 +40,7 @@ impl<W: Write> Write for Escaping<W> {
     }
 }
 
-/// Whether a terminal obeys a character: C0 except line feed and tab, DEL, C1, and Unicode's `Bidi_Control`.
+/// Whether a terminal interprets a character: C0 except line feed and tab, DEL, C1, and Unicode's `Bidi_Control`.
 pub fn is_control(character: char) -> bool {
     match character {
         '\n' | '\t' => false,
@@ -50,7 +50,7 @@ pub fn is_control(character: char) -> bool {
 }
 
 /// Escapes control characters as JSON does (`\u001b`), so that JSON keeps its meaning. Invalid UTF-8 becomes `\xff`.
-pub fn controls(bytes: &[u8]) -> String {
+pub fn escape_controls(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
@@ -71,7 +71,7 @@ pub fn controls(bytes: &[u8]) -> String {
 
 /// Whether a spreadsheet would run the text of a CSV cell: it begins with `=` or `@`, or with `+` or `-` and contains a
 /// letter. Numbers such as `-1e5` and phone numbers are no formulas.
-pub fn is_formula(cell: &[u8]) -> bool {
+pub fn is_csv_formula(cell: &[u8]) -> bool {
     // Spreadsheets skip tabs and line breaks before a formula.
     let start = cell.iter().position(|byte| !matches!(byte, b'\t' | b'\r' | b'\n')).unwrap_or(cell.len());
     match cell.get(start) {
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn written(is_terminal: bool, bytes: &[u8]) -> Vec<u8> {
-        let mut out = Escaping { stream: Vec::new(), is_terminal };
+        let mut out = EscapingWriter { stream: Vec::new(), is_terminal };
         out.write_all(bytes).expect("a vector takes everything");
         out.stream
     }
@@ -113,10 +113,10 @@ mod tests {
     #[test]
     fn formulas_differ_from_numbers_and_phone_numbers() {
         for cell in ["=1+1", "@SUM(A1)", "+A1", "-2+cmd|' /C calc'!A0", "\t=1", "\r@x", "-inf", "+é"] {
-            assert!(is_formula(cell.as_bytes()), "{cell}");
+            assert!(is_csv_formula(cell.as_bytes()), "{cell}");
         }
         for cell in ["", "\t", "-", "-5", "-1.5E-7", "+49 (30) 123-456", "a=b", "me@example.org"] {
-            assert!(!is_formula(cell.as_bytes()), "{cell}");
+            assert!(!is_csv_formula(cell.as_bytes()), "{cell}");
         }
     }
 }

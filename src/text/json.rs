@@ -8,22 +8,22 @@ use serde_json::value::RawValue;
 use std::fmt;
 
 /// The fields of an object, in their order.
-pub struct OrderedFields<'a>(pub Vec<(String, &'a RawValue)>);
+pub struct OrderedJsonFields<'a>(pub Vec<(String, &'a RawValue)>);
 
-impl<'de> Deserialize<'de> for OrderedFields<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<OrderedFields<'de>, D::Error> {
+impl<'de> Deserialize<'de> for OrderedJsonFields<'de> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<OrderedJsonFields<'de>, D::Error> {
         struct FieldsVisitor;
         impl<'de> Visitor<'de> for FieldsVisitor {
-            type Value = OrderedFields<'de>;
+            type Value = OrderedJsonFields<'de>;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object: {\"key\":…,\"value\":…}")
             }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<OrderedFields<'de>, A::Error> {
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<OrderedJsonFields<'de>, A::Error> {
                 let mut fields = Vec::new();
                 while let Some(field) = map.next_entry()? {
                     fields.push(field);
                 }
-                Ok(OrderedFields(fields))
+                Ok(OrderedJsonFields(fields))
             }
         }
         deserializer.deserialize_map(FieldsVisitor)

@@ -1,4 +1,4 @@
-//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`DecodingReader`]) and rows of tables ([`CsvRows`]).
+//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`BomDecodingReader`]) and rows of tables ([`CsvRowReader`]).
 //!
 //! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. All output to a
 //! terminal goes through [`escape`].
@@ -16,6 +16,6 @@ mod json;
 pub mod saved_queries;
 
 pub use csv::ByteRecord;
-pub use csv_rows::{CsvRows, MixedSeparators, column_name};
-pub use encoding::{DecodingReader, Encoding, as_utf8};
-pub use json::{OrderedFields, from_hex};
+pub use csv_rows::{CsvRowReader, MixedSeparatorPolicy, column_name};
+pub use encoding::{BomDecodingReader, TextEncoding, as_utf8};
+pub use json::{OrderedJsonFields, from_hex};

@@ -9,15 +9,15 @@
 //! can change it. So is the warning ` INSECURE ` if certificates are not checked.
 
 use crate::glyphs;
-use crate::layout::{FrameLayout, WidthClass};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::plural;
-use crate::overlays::Overlay;
-use crate::overlays::form::FormKind;
+use crate::numbers::pluralize;
+use crate::overlays::Dialog;
+use crate::overlays::form::TopicFormKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screens::Screen;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_observer::view::{AttachedStatus, ClusterView, DataKind, MissingData};
+use kafkarium_observer::view::{AttachedClusterStatus, ClusterDataKind, ClusterView, UnavailableClusterData};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
@@ -33,37 +33,37 @@ fn access_mode(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
 }
 
 /// ` INSECURE `, if the cluster's certificates are not checked.
-fn insecure_chip(view: &ClusterView, theme: &Theme) -> Option<StyledText<'static>> {
+fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'static>> {
     let is_insecure = view.host.attached.as_ref().is_some_and(|attached| attached.is_insecure);
-    is_insecure.then(|| styled(" INSECURE ", theme.chip(ColorRole::Lag)))
+    is_insecure.then(|| styled(" INSECURE ", theme.badge(ColorRole::Lag)))
 }
 
 /// The chip without the name, for little room.
-pub fn short_mode_chip(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
-    let label = access_mode(view).map(|(label, role)| styled(format!(" {label} "), theme.chip(role)));
-    insecure_chip(view, theme).into_iter().chain(label).collect()
+pub fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
+    let label = access_mode(view).map(|(label, role)| styled(format!(" {label} "), theme.badge(role)));
+    insecure_badge(view, theme).into_iter().chain(label).collect()
 }
 
 /// ` READ-ONLY prod-eu `; empty for the user's own cluster.
-pub fn mode_chip(view: &ClusterView, theme: &Theme, frame: FrameLayout) -> Vec<StyledText<'static>> {
+pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout) -> Vec<StyledText<'static>> {
     let Some((label, role)) = access_mode(view) else { return Vec::new() };
-    let cells = if frame.width == WidthClass::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
+    let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
-        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.chip(role)),
+        styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.badge(role)),
         styled(" ", theme.fg(ColorRole::Dim)),
     ];
-    insecure_chip(view, theme).into_iter().chain(named).collect()
+    insecure_badge(view, theme).into_iter().chain(named).collect()
 }
 
 /// The age of the data, in words.
-pub fn format_age(attached: &AttachedStatus) -> String {
+pub fn format_age(attached: &AttachedClusterStatus) -> String {
     attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.
 pub fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
-    let brokers = format!("{}   ", plural(view.brokers.len() as u64, "broker"));
+    let brokers = format!("{}   ", pluralize(view.brokers.len() as u64, "broker"));
     for brokers in [brokers.as_str(), ""] {
         let pieces = [
             styled(brokers, theme.fg(ColorRole::Dim)),
@@ -78,21 +78,26 @@ pub fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16
 }
 
 /// The parts of the data that a screen shows, the most important first.
-fn data_of_screen(screen: Screen) -> &'static [DataKind] {
+fn required_data(screen: Screen) -> &'static [ClusterDataKind] {
     match screen {
         Screen::Cluster => &[
-            DataKind::Topics,
-            DataKind::Offsets,
-            DataKind::FollowerOffsets,
-            DataKind::Quorum,
-            DataKind::Sizes,
-            DataKind::Reassignments,
+            ClusterDataKind::Topics,
+            ClusterDataKind::Offsets,
+            ClusterDataKind::FollowerOffsets,
+            ClusterDataKind::Quorum,
+            ClusterDataKind::Sizes,
+            ClusterDataKind::Reassignments,
         ],
-        Screen::Partition => &[DataKind::Offsets, DataKind::FollowerOffsets, DataKind::Producers, DataKind::Topics],
-        Screen::Groups => &[DataKind::Groups, DataKind::Offsets, DataKind::Transactions],
-        Screen::Topics => &[DataKind::Topics, DataKind::Settings, DataKind::Sizes],
-        Screen::Pipelines => &[DataKind::Groups, DataKind::Offsets, DataKind::Topics],
-        Screen::Quorum => &[DataKind::Quorum],
+        Screen::Partition => &[
+            ClusterDataKind::Offsets,
+            ClusterDataKind::FollowerOffsets,
+            ClusterDataKind::Producers,
+            ClusterDataKind::Topics,
+        ],
+        Screen::Groups => &[ClusterDataKind::Groups, ClusterDataKind::Offsets, ClusterDataKind::Transactions],
+        Screen::Topics => &[ClusterDataKind::Topics, ClusterDataKind::Settings, ClusterDataKind::Sizes],
+        Screen::Pipelines => &[ClusterDataKind::Groups, ClusterDataKind::Offsets, ClusterDataKind::Topics],
+        Screen::Quorum => &[ClusterDataKind::Quorum],
         Screen::Wire | Screen::Faults | Screen::Learn | Screen::Access => &[],
     }
 }
@@ -100,19 +105,20 @@ fn data_of_screen(screen: Screen) -> &'static [DataKind] {
 /// Whether a screen has data of an attached cluster.
 pub fn supports_screen(screen: Screen) -> bool {
     // The lists of the Access screen show missing data themselves.
-    screen == Screen::Access || !data_of_screen(screen).is_empty()
+    screen == Screen::Access || !required_data(screen).is_empty()
 }
 
 /// The missing data, that of this screen first.
-fn missing_data(attached: &AttachedStatus, screen: Screen) -> Vec<&MissingData> {
-    let index = |part: DataKind| data_of_screen(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
-    let mut all: Vec<&MissingData> = attached.missing.iter().collect();
+fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&UnavailableClusterData> {
+    let index =
+        |part: ClusterDataKind| required_data(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
+    let mut all: Vec<&UnavailableClusterData> = attached.missing.iter().collect();
     all.sort_by_key(|missing| index(missing.kind));
     all
 }
 
 /// The row with the missing data.
-pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout, y: u16) {
+pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(attached) = &view.host.attached else { return };
     let missing = missing_data(attached, model.screen);
     let Some(first) = missing.first() else { return };
@@ -135,27 +141,27 @@ pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
 }
 
 /// `You are changing a real cluster`, while a dialog that can do so is open.
-pub fn draw_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
-        Overlay::Form(form) => form.kind != FormKind::Consume,
-        Overlay::Fault(form) => form.changes_cluster(),
-        Overlay::Confirm(_) | Overlay::Menu(_) | Overlay::Palette(_) => true,
+        Dialog::Form(form) => form.kind != TopicFormKind::Consume,
+        Dialog::Fault(form) => form.changes_cluster(),
+        Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
         _ => false,
     });
     if !may_change || !can {
         return;
     }
-    let style = pen.theme.chip(ColorRole::Dead);
+    let style = pen.theme.badge(ColorRole::Dead);
     let row = Rect { y: frame.header + 1, height: 1, ..frame.area };
-    let brokers = plural(view.brokers.len() as u64, "broker");
+    let brokers = pluralize(view.brokers.len() as u64, "broker");
     let text = format!("You are changing a real cluster: {}, {brokers}", view.host.name);
-    pen.repeat(row.x, row.y, row.width, " ", style);
-    pen.centred(row, row.y, &[styled(text, style)]);
+    pen.repeat_glyph(row.x, row.y, row.width, " ", style);
+    pen.text_centered(row, row.y, &[styled(text, style)]);
 }
 
 /// The text of a screen for which this cluster has no data.
-fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedStatus) -> Option<(String, Vec<String>)> {
+fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterStatus) -> Option<(String, Vec<String>)> {
     if attached.last_response_age_ms.is_none() {
         let name = &view.host.name;
         let tried =
@@ -169,7 +175,7 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedStatus) ->
         };
         return Some((headline, tried.chain(["r asks again.".to_owned()]).collect()));
     }
-    let lacks = |part: DataKind| attached.missing.iter().find(|missing| missing.kind == part);
+    let lacks = |part: ClusterDataKind| attached.missing.iter().find(|missing| missing.kind == part);
     let has_groups = view.groups.as_ref().is_some_and(|groups| groups.known > 0);
     let missing = match model.screen {
         Screen::Wire => {
@@ -187,9 +193,9 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedStatus) ->
                 ],
             ));
         }
-        Screen::Groups if !has_groups => lacks(DataKind::Groups),
-        Screen::Quorum => lacks(DataKind::Quorum),
-        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(DataKind::Topics),
+        Screen::Groups if !has_groups => lacks(ClusterDataKind::Groups),
+        Screen::Quorum => lacks(ClusterDataKind::Quorum),
+        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(ClusterDataKind::Topics),
         _ => None,
     }?;
     let remedy = Some(format!("{}.", missing.remedy)).filter(|_| !missing.remedy.is_empty());

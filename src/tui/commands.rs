@@ -5,17 +5,17 @@
 
 use super::theme::ThemeName;
 use kafkarium_command::{
-    ClientKind, Command, CommandDoc, Completion, CompletionValue, ConsoleCommand, OnOff, SortOrder, parse_line,
-    parse_words, split_words,
+    ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff, PartitionSortOrder,
+    parse_line, parse_words, split_words,
 };
 use kafkarium_lessons::{lesson, lessons};
 use kafkarium_observer::lesson_model::Lesson;
-use kafkarium_observer::view::{PartitionName, RowSort};
+use kafkarium_observer::view::{PartitionName, PartitionSort};
 use std::path::{Path, PathBuf};
 
 /// One of the console's own commands.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LocalCommand {
+pub enum ConsoleOnlyCommand {
     /// `theme dark`.
     Theme(ThemeName),
     /// `theme 16`: the terminal's own 16 colours.
@@ -26,9 +26,9 @@ pub enum LocalCommand {
     Screenshot(PathBuf),
     /// `record FILE`; `None`: `record off`.
     Record(Option<PathBuf>),
-    /// `save NAME --force`; without a name a form asks.
+    /// `save NAME --force`; without a name a form opens.
     Save {
-        /// The demo's name.
+        /// The lesson's name.
         name: Option<String>,
         /// Whether an existing file is overwritten.
         overwrite: bool,
@@ -36,14 +36,14 @@ pub enum LocalCommand {
     /// `filter orders`.
     Filter(String),
     /// `sort rate`.
-    Sort(RowSort),
+    Sort(PartitionSort),
     /// `legend off`.
     Legend(bool),
     /// `motion off`.
     Motion(bool),
     Copy,
     /// `copy java app`.
-    CopySettings(ClientKind, String),
+    CopySettings(ClientLibrary, String),
     /// `xray orders-0 --offset 12840`.
     PartitionDetail {
         /// Which partition; `None`: the selected one.
@@ -62,11 +62,11 @@ pub enum LocalCommand {
 }
 
 /// Parses a line if it begins with one of these commands.
-pub fn parse(line: &str) -> Option<Result<LocalCommand, String>> {
+pub fn parse(line: &str) -> Option<Result<ConsoleOnlyCommand, String>> {
     let verb = line.split_whitespace().next()?;
     let rest = line.trim_start()[verb.len()..].trim();
     if verb == "help" {
-        return Some(Ok(LocalCommand::Help));
+        return Some(Ok(ConsoleOnlyCommand::Help));
     }
     if !Command::is_console_verb(verb) {
         return None;
@@ -77,54 +77,54 @@ pub fn parse(line: &str) -> Option<Result<LocalCommand, String>> {
     let command =
         if is_text && !is_quoted { parse_words(&[verb.to_owned(), rest.to_owned()]) } else { parse_line(line) };
     match command {
-        Ok(Command::Console(command)) => Some(to_local(command)),
+        Ok(Command::Console(command)) => Some(from_clap(command)),
         Ok(_) => None,
         Err(error) => Some(Err(error.to_string())),
     }
 }
 
-fn to_local(command: ConsoleCommand) -> Result<LocalCommand, String> {
+fn from_clap(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
     let is_on = |state| state == OnOff::On;
     Ok(match command {
-        ConsoleCommand::Theme { name } if name == "16" => LocalCommand::AnsiColors,
-        ConsoleCommand::Theme { name } => LocalCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
+        ConsoleCommand::Theme { name } if name == "16" => ConsoleOnlyCommand::AnsiColors,
+        ConsoleCommand::Theme { name } => ConsoleOnlyCommand::Theme(ThemeName::parse(&name).ok_or_else(|| {
             let names: Vec<_> = ThemeName::ALL.iter().map(|theme| theme.name()).collect();
             format!("There is no theme “{name}”. There are {} and 16.", names.join(", "))
         })?),
-        ConsoleCommand::Mouse { state } => LocalCommand::Mouse(is_on(state)),
-        ConsoleCommand::Legend { state } => LocalCommand::Legend(is_on(state)),
-        ConsoleCommand::Motion { state } => LocalCommand::Motion(is_on(state)),
-        ConsoleCommand::Screenshot { file } => LocalCommand::Screenshot(file),
-        ConsoleCommand::Record { file } => LocalCommand::Record((file != Path::new("off")).then_some(file)),
-        ConsoleCommand::Keep { file } => LocalCommand::SaveRecording(file),
+        ConsoleCommand::Mouse { state } => ConsoleOnlyCommand::Mouse(is_on(state)),
+        ConsoleCommand::Legend { state } => ConsoleOnlyCommand::Legend(is_on(state)),
+        ConsoleCommand::Motion { state } => ConsoleOnlyCommand::Motion(is_on(state)),
+        ConsoleCommand::Screenshot { file } => ConsoleOnlyCommand::Screenshot(file),
+        ConsoleCommand::Record { file } => ConsoleOnlyCommand::Record((file != Path::new("off")).then_some(file)),
+        ConsoleCommand::Keep { file } => ConsoleOnlyCommand::SaveRecording(file),
         ConsoleCommand::Save { name, force } => parse_save(&name, force)?,
-        ConsoleCommand::Filter { text } => LocalCommand::Filter(text.unwrap_or_default()),
-        ConsoleCommand::Sort { order } => LocalCommand::Sort(match order {
-            SortOrder::Worst => RowSort::WorstFirst,
-            SortOrder::Name => RowSort::Name,
-            SortOrder::Behind => RowSort::RecordsBehind,
-            SortOrder::Rate => RowSort::Rate,
+        ConsoleCommand::Filter { text } => ConsoleOnlyCommand::Filter(text.unwrap_or_default()),
+        ConsoleCommand::Sort { order } => ConsoleOnlyCommand::Sort(match order {
+            PartitionSortOrder::Worst => PartitionSort::WorstFirst,
+            PartitionSortOrder::Name => PartitionSort::Name,
+            PartitionSortOrder::Behind => PartitionSort::RecordsBehind,
+            PartitionSortOrder::Rate => PartitionSort::Rate,
         }),
-        ConsoleCommand::Xray { partition, offset } => LocalCommand::PartitionDetail {
+        ConsoleCommand::Xray { partition, offset } => ConsoleOnlyCommand::PartitionDetail {
             partition: partition.map(|partition| PartitionName::new(&partition.topic, partition.partition)),
             offset,
         },
-        ConsoleCommand::Sql { query } => LocalCommand::Sql(query.unwrap_or_default()),
-        ConsoleCommand::Learn { name: None } => LocalCommand::Learn(None),
+        ConsoleCommand::Sql { query } => ConsoleOnlyCommand::Sql(query.unwrap_or_default()),
+        ConsoleCommand::Learn { name: None } => ConsoleOnlyCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {
             let known = lesson(&name);
-            LocalCommand::Learn(Some(known.ok_or_else(|| format!("There is no lesson “{name}”: 9 lists them."))?))
+            ConsoleOnlyCommand::Learn(Some(known.ok_or_else(|| format!("There is no lesson “{name}”: 9 lists them."))?))
         }
-        ConsoleCommand::Copy { client: None, .. } => LocalCommand::Copy,
+        ConsoleCommand::Copy { client: None, .. } => ConsoleOnlyCommand::Copy,
         ConsoleCommand::Copy { client: Some(client), user } => {
-            LocalCommand::CopySettings(client, user.unwrap_or_else(|| "app".to_owned()))
+            ConsoleOnlyCommand::CopySettings(client, user.unwrap_or_else(|| "app".to_owned()))
         }
-        ConsoleCommand::Quit => LocalCommand::Quit,
+        ConsoleCommand::Quit => ConsoleOnlyCommand::Quit,
     })
 }
 
 /// Parses the arguments of `save`.
-fn parse_save(args: &[String], overwrite: bool) -> Result<LocalCommand, String> {
+fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, String> {
     let name = match args {
         [] => None,
         [name] => Some(name.strip_suffix(".md").unwrap_or(name).to_owned()),
@@ -133,11 +133,11 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<LocalCommand, String> 
     if let Some(name) = name.as_ref().filter(|name| !is_valid_name(name)) {
         return Err(format!("“{name}” is no name of a demo: letters, digits, dot, dash and underscore"));
     }
-    Ok(LocalCommand::Save { name, overwrite })
+    Ok(ConsoleOnlyCommand::Save { name, overwrite })
 }
 
 /// Completes the arguments of these commands.
-pub fn complete(line: &str) -> Option<Completion> {
+pub fn complete(line: &str) -> Option<LineCompletion> {
     let (verb, _) = line.split_once(' ')?;
     let values: Vec<&str> = match verb {
         "theme" => ThemeName::ALL.iter().map(|theme| theme.name()).chain(["16"]).collect(),
@@ -149,9 +149,9 @@ pub fn complete(line: &str) -> Option<Completion> {
     let values = values
         .into_iter()
         .filter(|value| value.starts_with(typed.trim()))
-        .map(|value| CompletionValue { text: value.to_string(), ..CompletionValue::default() })
+        .map(|value| CompletionCandidate { text: value.to_string(), ..CompletionCandidate::default() })
         .collect();
-    Some(Completion { from, argument: "VALUE".into(), values, allows_other: false })
+    Some(LineCompletion { from, argument: "VALUE".into(), values, allows_other: false })
 }
 
 /// The commands in the palette: those of the language, and `help`, which the console runs itself.
@@ -160,7 +160,7 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
         name: "help".to_owned(),
         usage: "help".to_owned(),
         summary: "keys and how to read the screen".to_owned(),
-        long: "Lists the keys and explains the screen.".to_owned(),
+        description: "Lists the keys and explains the screen.".to_owned(),
         example: "help".to_owned(),
         ..CommandDoc::default()
     };
@@ -190,21 +190,27 @@ mod tests {
     fn other_verbs_belong_to_the_cluster() {
         assert_eq!(parse("kill 2"), None);
         assert_eq!(parse(""), None);
-        assert_eq!((parse("q"), parse("exit")), (Some(Ok(LocalCommand::Quit)), Some(Ok(LocalCommand::Quit))));
+        assert_eq!(
+            (parse("q"), parse("exit")),
+            (Some(Ok(ConsoleOnlyCommand::Quit)), Some(Ok(ConsoleOnlyCommand::Quit)))
+        );
         assert!(matches!(parse("theme pink"), Some(Err(_))));
     }
 
     #[test]
     fn names_of_files_and_filters_may_have_spaces() {
         let file = |line: &str| parse(line).and_then(Result::ok);
-        assert_eq!(file("screenshot my cluster.svg"), Some(LocalCommand::Screenshot(PathBuf::from("my cluster.svg"))));
+        assert_eq!(
+            file("screenshot my cluster.svg"),
+            Some(ConsoleOnlyCommand::Screenshot(PathBuf::from("my cluster.svg")))
+        );
         assert_eq!(
             file("screenshot 'my cluster.svg'"),
-            Some(LocalCommand::Screenshot(PathBuf::from("my cluster.svg")))
+            Some(ConsoleOnlyCommand::Screenshot(PathBuf::from("my cluster.svg")))
         );
-        assert_eq!(file("filter"), Some(LocalCommand::Filter(String::new())));
-        assert_eq!(file("filter -x !y"), Some(LocalCommand::Filter("-x !y".to_owned())));
-        assert_eq!(file("record off"), Some(LocalCommand::Record(None)));
+        assert_eq!(file("filter"), Some(ConsoleOnlyCommand::Filter(String::new())));
+        assert_eq!(file("filter -x !y"), Some(ConsoleOnlyCommand::Filter("-x !y".to_owned())));
+        assert_eq!(file("record off"), Some(ConsoleOnlyCommand::Record(None)));
     }
 
     #[test]

@@ -12,16 +12,16 @@
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.
 
-use super::headline::sentence::{HeadlineLevel, Tone};
+use super::headline::sentence::{HeadlineSeverity, TextEmphasis};
 use super::headline::{self};
-use super::layout::{FrameLayout, WidthClass};
-use super::model::{ClusterPane, KeyEcho, Model};
-use super::numbers::{format_count, format_span};
-use super::overlays::{self, Overlay, toast};
+use super::layout::{ScreenLayout, WidthBreakpoint};
+use super::model::{ClusterPane, Model, PressedKeyLabel};
+use super::numbers::{format_count, format_duration};
+use super::overlays::{self, Dialog, toast};
 use super::pen::{Pen, StyledText, styled, styled_width};
 use super::screens::{FilterPrompt, Screen, error_pages, learn, records};
-use super::theme::{Background, ColorRole, Theme};
-use super::widgets::hints::HintRow;
+use super::theme::{BackgroundRole, ColorRole, Theme};
+use super::widgets::hints::KeyHintRow;
 use super::widgets::timeline;
 use super::{attached, glyphs, header};
 use kafkarium_observer::view::{ClockMode, ClusterView};
@@ -32,23 +32,23 @@ use ratatui::layout::Rect;
 pub fn draw(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
     let area = area.intersection(buffer.area);
     let mut pen = Pen { buffer, theme };
-    pen.clear(area, Background::Canvas);
-    match model.frame_for(area, view) {
+    pen.clear(area, BackgroundRole::Canvas);
+    match model.layout_for(area, view) {
         None => error_pages::draw_too_small(&mut pen, area, view.host.can.pause),
         Some(frame) => draw_screen(&mut pen, model, view, frame),
     }
-    post_process(theme, buffer);
+    downgrade_for_terminal(theme, buffer);
 }
 
 /// The last pass over a finished buffer: fewer colours, only ASCII.
-pub fn post_process(theme: &Theme, buffer: &mut Buffer) {
+pub fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
     theme.reduce_colors(buffer);
     if theme.ascii {
         glyphs::to_ascii(buffer);
     }
 }
 
-fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let lesson = view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
     if let (Some(lesson), true, true) = (lesson, model.is_presenting, model.overlays.is_empty()) {
         return learn::presenter::draw(pen, model, view, lesson, frame.area);
@@ -67,42 +67,42 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Fram
     } else if model.is_cluster_empty() {
         // An empty cluster has no events for a timeline.
         let body = Rect { height: frame.body.height + frame.timeline.height, ..frame.body };
-        (model.spec().draw)(pen, model, view, FrameLayout { body, ..frame });
+        (model.spec().draw)(pen, model, view, ScreenLayout { body, ..frame });
     } else {
         (model.spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
-        pen.clear(frame.timeline, Background::Canvas);
+        pen.clear(frame.timeline, BackgroundRole::Canvas);
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
     if matches!(view.clock, ClockMode::Rewound { .. }) {
-        draw_rewind_edge(pen, frame);
+        draw_past_marker(pen, frame);
     }
     draw_hints(pen, model, view, frame);
     draw_dialogs(pen, model, view, frame);
 }
 
 /// Dialogs and messages above the screen.
-fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let below_header = Rect { y: frame.header + 1, height: frame.hints.saturating_sub(frame.header + 1), ..frame.area };
-    let beside = model.shown_messages().and_then(|_| records::form_area(frame));
+    let beside = model.shown_records().and_then(|_| records::form_area(frame));
     // Messages cover neither the newest part of the timeline nor the keys of a dialog. Beside a form they are at the
     // top or at the left.
     let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y), ..below_header };
-    let has_form = matches!(model.overlays.last(), Some(Overlay::Form(_)));
+    let has_form = matches!(model.overlays.last(), Some(Dialog::Form(_)));
     if !has_form {
         toast::draw(pen, &model.toasts, above_timeline, toast::ToastPosition::Bottom);
     }
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.
-        if let (Overlay::Form(_), Some(area)) = (overlay, beside) {
+        if let (Dialog::Form(_), Some(area)) = (overlay, beside) {
             overlay.draw(pen, model, view, area);
             continue;
         }
         pen.theme.grey_out(pen.buffer, below_header);
         overlay.draw(pen, model, view, below_header);
     }
-    attached::draw_warning(pen, model, view, frame);
+    attached::draw_real_cluster_warning(pen, model, view, frame);
     match beside.filter(|_| has_form) {
         Some(form) => {
             let left = Rect { width: form.x.saturating_sub(above_timeline.x), ..above_timeline };
@@ -114,7 +114,7 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Fra
 }
 
 /// Marks a view of the past at the left edge of everything below the headline.
-fn draw_rewind_edge(pen: &mut Pen<'_>, frame: FrameLayout) {
+fn draw_past_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
     let style = pen.theme.bold(ColorRole::Lead);
     for y in frame.body.y..frame.hints {
         // The mark of the selected row stays.
@@ -125,17 +125,17 @@ fn draw_rewind_edge(pen: &mut Pen<'_>, frame: FrameLayout) {
 }
 
 /// Shows an audience the last key and its meaning.
-fn draw_key_echo(pen: &mut Pen<'_>, echo: KeyEcho, frame: FrameLayout) {
+fn draw_pressed_key(pen: &mut Pen<'_>, echo: PressedKeyLabel, frame: ScreenLayout) {
     let theme = pen.theme;
     let pieces = [
-        styled(format!("   {}   ", echo.keys), theme.chip(ColorRole::Focus)),
+        styled(format!("   {}   ", echo.keys), theme.badge(ColorRole::Focus)),
         styled(format!("  {}", echo.help), theme.bold(ColorRole::Text)),
     ];
     pen.styled_text(frame.area.x + 1, frame.hints, frame.area.width.saturating_sub(2), &pieces);
 }
 
 /// The keys of a recording, on every screen: in the past there are no others.
-fn draw_past_hints(pen: &mut Pen<'_>, model: &Model, frame: FrameLayout) {
+fn draw_playback_hints(pen: &mut Pen<'_>, model: &Model, frame: ScreenLayout) {
     let plays = model.past.is_some_and(|past| past.played_at_ms.is_some());
     let mut keys = vec![
         ("End", "live"),
@@ -145,41 +145,41 @@ fn draw_past_hints(pen: &mut Pen<'_>, model: &Model, frame: FrameLayout) {
         ("Space", if plays { "stop" } else { "play" }),
         ("w", "why?"),
     ];
-    keys.extend((frame.width >= WidthClass::Medium).then_some(("m '", "mark")));
+    keys.extend((frame.width >= WidthBreakpoint::Medium).then_some(("m '", "mark")));
     keys.push(("", "the past: changes are off"));
-    HintRow::begin(pen, frame).draw_keys(pen, &keys);
+    KeyHintRow::begin(pen, frame).draw_keys(pen, &keys);
 }
 
-fn mood_role(mood: HeadlineLevel) -> ColorRole {
-    match mood {
-        HeadlineLevel::Good => ColorRole::Sync,
-        HeadlineLevel::Notice => ColorRole::Lag,
-        HeadlineLevel::Bad => ColorRole::Dead,
-        HeadlineLevel::Election => ColorRole::Lead,
+fn headline_color(level: HeadlineSeverity) -> ColorRole {
+    match level {
+        HeadlineSeverity::Good => ColorRole::Sync,
+        HeadlineSeverity::Notice => ColorRole::Lag,
+        HeadlineSeverity::Bad => ColorRole::Dead,
+        HeadlineSeverity::Election => ColorRole::Lead,
     }
 }
 
-fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout) {
+fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let y = frame.headline;
     let headline = headline::cluster_headline(view);
     let why_hint = theme.key_hint("w", " why?");
     let end = frame.area.right().saturating_sub(1);
-    let x = frame.area.x + u16::from(frame.width != WidthClass::Narrow);
+    let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
     let chip = format!(" {} ", headline.chip);
-    let at = pen.text(x, y, end.saturating_sub(x), &chip, theme.chip(mood_role(headline.level))) + 1;
+    let at = pen.text(x, y, end.saturating_sub(x), &chip, theme.badge(headline_color(headline.level))) + 1;
     let available = end.saturating_sub(at);
     // On a narrow terminal the sentence comes first and `w why?` only where it leaves room.
-    let reserve = if frame.width == WidthClass::Narrow { 0 } else { 7 };
+    let reserve = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
     let sentence = headline.longest_fitting(available.saturating_sub(reserve));
     let pieces: Vec<StyledText<'_>> = sentence
         .iter()
         .map(|(tone, text)| {
             let style = match tone {
-                Tone::Plain | Tone::Keys => theme.fg(ColorRole::Text),
-                Tone::Strong => theme.bold(ColorRole::Text),
-                Tone::Bad => theme.bold(ColorRole::Dead),
-                Tone::Waiting => theme.fg(ColorRole::Lag),
+                TextEmphasis::Plain | TextEmphasis::Keys => theme.fg(ColorRole::Text),
+                TextEmphasis::Strong => theme.bold(ColorRole::Text),
+                TextEmphasis::Bad => theme.bold(ColorRole::Dead),
+                TextEmphasis::Waiting => theme.fg(ColorRole::Lag),
             };
             styled(text.as_str(), style)
         })
@@ -189,7 +189,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout) {
 }
 
 /// The lost, duplicated and reordered records of the program's own clients, and a broken rule of the cluster.
-fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout, y: u16) {
+fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u16) {
     let Some(ledger) = view.ledger else { return };
     let theme = pen.theme;
     let dim = theme.fg(ColorRole::Dim);
@@ -205,7 +205,7 @@ fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout, y: u16
     if let Some(broken) = broken {
         pieces.push(styled(format!("{} broken   ", broken.rule), theme.bold(ColorRole::Dead)));
     }
-    let ago = ledger.unknown_since_ms.map(|since| format_span(view.at_ms.saturating_sub(since)));
+    let ago = ledger.unknown_since_ms.map(|since| format_duration(view.at_ms.saturating_sub(since)));
     let long = ago.as_ref().map_or_else(String::new, |ago| format!("   not known for sure since {ago} ago"));
     let short = ago.as_ref().map_or_else(String::new, |ago| format!("   unknown for {ago}"));
     // On a narrow terminal there are fewer words, but always the losses.
@@ -238,21 +238,21 @@ fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout, y: u16
     pen.styled_text(x, y, cells, &pieces);
 }
 
-fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
-    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, Background::Raised);
-    if let Some(shown) = model.echo.filter(|_| model.pending_confirm.is_none()) {
-        return draw_key_echo(pen, shown, frame);
+fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, BackgroundRole::Raised);
+    if let Some(shown) = model.pressed_key.filter(|_| model.pending_confirm.is_none()) {
+        return draw_pressed_key(pen, shown, frame);
     }
     let spec = model.spec();
     match (spec.filter_prompt)(model) {
         Some(filter) => draw_filter_hint(pen, filter, frame),
-        None if model.past.is_some() => draw_past_hints(pen, model, frame),
+        None if model.past.is_some() => draw_playback_hints(pen, model, frame),
         None => (spec.draw_hints)(pen, model, view, frame),
     }
 }
 
 /// The filter while it is typed, with what it finds and what `Esc` does.
-fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: FrameLayout) {
+fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: ScreenLayout) {
     let (theme, y, end) = (pen.theme, frame.hints, frame.area.right().saturating_sub(1));
     let at = pen.text(frame.area.x + 1, y, 8, "filter ", theme.fg(ColorRole::Dim));
     let at = pen.text(at, y, 1, "/", theme.bold(ColorRole::Focus));

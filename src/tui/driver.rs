@@ -8,17 +8,19 @@
 
 use crate::draw::draw;
 use crate::model::Model;
-use crate::msg::{Cmd, CommandForecast, Msg, TOPICS_MAX};
+use crate::msg::{Cmd, CommandPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
-use kafkarium_observer::view::{ClockMode, ConsoleBackend, LessonAction, SqlState, TailId, ViewChange, ViewRequest};
+use kafkarium_observer::view::{
+    ClockMode, ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewChange, ViewRequest,
+};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::time::Duration;
 
-const PROGRESS_FRAME: Duration = Duration::from_millis(100);
-const CLOCK_FRAME: Duration = Duration::from_millis(250);
+const PROGRESS_FRAME_TIME: Duration = Duration::from_millis(100);
+const CLOCK_FRAME_TIME: Duration = Duration::from_millis(250);
 /// How long a change flashes.
 const FLASH_TIME: Duration = Duration::from_millis(600);
 /// How often the console checks the cluster for changes.
@@ -40,7 +42,7 @@ pub struct ConsoleDriver {
     last_request: Option<ViewRequest>,
     tail: Option<TailId>,
     /// The last state of the SQL query that the console got.
-    sql: SqlState,
+    sql: SqlQueryState,
 }
 
 impl ConsoleDriver {
@@ -57,7 +59,7 @@ impl ConsoleDriver {
             event_at: None,
             last_request: None,
             tail: None,
-            sql: SqlState::default(),
+            sql: SqlQueryState::default(),
         }
     }
 
@@ -68,13 +70,13 @@ impl ConsoleDriver {
 
     /// The time until the next frame may be drawn; `None` if nothing has changed.
     fn time_left(&self, now: Duration) -> Option<Duration> {
-        let least = match self.pending_change {
+        let min_interval = match self.pending_change {
             ViewChange::Nothing => return None,
             _ if self.has_input => self.frame_time / 4,
             ViewChange::State => self.frame_time,
-            _ => PROGRESS_FRAME,
+            _ => PROGRESS_FRAME_TIME,
         };
-        Some(self.drawn_at.map_or(Duration::ZERO, |at| (at + least).saturating_sub(now)))
+        Some(self.drawn_at.map_or(Duration::ZERO, |at| (at + min_interval).saturating_sub(now)))
     }
 
     pub fn is_frame_due(&self, now: Duration) -> bool {
@@ -115,8 +117,8 @@ impl ConsoleDriver {
             _ => {}
         }
         match execute_on_backend(backend, cmd) {
-            BackendResult::Handled(msg) => return msg,
-            BackendResult::Unhandled(cmd) => match cmd {
+            CmdDispatch::Handled(msg) => return msg,
+            CmdDispatch::Unhandled(cmd) => match cmd {
                 Cmd::OpenTail(topic, from) => self.replace_tail(Some(backend.open_tail(&topic, from)), backend),
                 Cmd::Read(request) => self.replace_tail(Some(backend.open_reader(&request)), backend),
                 Cmd::CloseTail | Cmd::StopReading => self.replace_tail(None, backend),
@@ -134,7 +136,7 @@ impl ConsoleDriver {
 
     /// Handles replies, records and changes of the cluster.
     pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
-        for reply in backend.replies() {
+        for reply in backend.take_replies() {
             self.pending_change = ViewChange::State;
             self.dispatch(backend, Msg::Reply(reply));
         }
@@ -145,7 +147,7 @@ impl ConsoleDriver {
             }
             self.dispatch(backend, Msg::Tail(batch));
         }
-        if let Some(state) = backend.sql().filter(|state| !self.sql.shows_same_as(state)) {
+        if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
             self.pending_change = self.pending_change.max(ViewChange::Progress);
             self.sql = state.clone();
             self.dispatch(backend, Msg::Sql(state));
@@ -154,7 +156,7 @@ impl ConsoleDriver {
             self.pending_change = self.pending_change.max(ViewChange::Progress);
             self.dispatch(backend, Msg::QueryReply(line, reply));
         }
-        let change = backend.changed();
+        let change = backend.poll_change();
         if change == ViewChange::State {
             self.event_at = Some(now);
         }
@@ -162,9 +164,9 @@ impl ConsoleDriver {
         if self.last_request.as_ref() != Some(&self.model.view_request()) {
             self.pending_change = ViewChange::State;
         }
-        let shown = (self.model.toasts.len(), self.model.echo);
+        let shown = (self.model.toasts.len(), self.model.pressed_key);
         self.dispatch(backend, Msg::Tick(millis(now)));
-        if (self.model.toasts.len(), self.model.echo) != shown {
+        if (self.model.toasts.len(), self.model.pressed_key) != shown {
             self.pending_change = ViewChange::State;
         }
     }
@@ -173,7 +175,7 @@ impl ConsoleDriver {
     fn animation_change(&self, now: Duration) -> ViewChange {
         let live = matches!(self.model.view.clock, ClockMode::Live { .. });
         let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
-        let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME);
+        let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
         if live && (flashes || clock) { ViewChange::Progress } else { ViewChange::Nothing }
     }
 
@@ -203,7 +205,7 @@ pub fn millis(time: Duration) -> u64 {
 }
 
 /// The result of a command that may be for the cluster.
-pub enum BackendResult {
+pub enum CmdDispatch {
     /// It was for the cluster. This is the immediate result.
     Handled(Option<Msg>),
     /// It is for the terminal.
@@ -211,8 +213,8 @@ pub enum BackendResult {
 }
 
 /// Runs a command on the cluster.
-pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> BackendResult {
-    BackendResult::Handled(match cmd {
+pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDispatch {
+    CmdDispatch::Handled(match cmd {
         Cmd::Submit(line) => {
             backend.submit(&line);
             None
@@ -222,10 +224,10 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Backen
             None
         }
         Cmd::RequestForecast(line) => {
-            let consequence = backend.predict_effect(&line);
-            let undo = backend.undo_of(&line);
+            let effect = backend.predict_effect(&line);
+            let undo = backend.undo_command(&line);
             let preview = backend.preview(&line);
-            Some(Msg::Forecast(CommandForecast { line, consequence, undo, preview }))
+            Some(Msg::Forecast(CommandPreview { line, effect, undo, preview }))
         }
         Cmd::Complete(line) => {
             let completion = backend.complete(&line);
@@ -250,15 +252,15 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Backen
         }
         Cmd::SetPassword(new) => match backend.set_password(&new) {
             Some(_) => None,
-            None => Some(notice(Err("this cluster keeps no passwords".to_owned()))),
+            None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
         Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
-        other => return BackendResult::Unhandled(other),
+        other => return CmdDispatch::Unhandled(other),
     })
 }
 
 /// A message with the result, or with the reason of a failure.
-pub fn notice(result: Result<String, String>) -> Msg {
+pub fn notice_from_result(result: Result<String, String>) -> Msg {
     let is_ok = result.is_ok();
     Msg::Notice { is_ok, text: result.unwrap_or_else(|reason| reason) }
 }

@@ -21,7 +21,7 @@ pub const OUT_OF_SYNC: &str = "○";
 pub const DEAD: &str = "✕";
 /// Last complete replica, not electable while down.
 pub const LAST_COPY: &str = "◎";
-/// Needs a look; stalled.
+/// Needs attention; stalled.
 pub const ATTENTION: &str = "▲";
 /// Something shrank.
 pub const SHRUNK: &str = "▼";

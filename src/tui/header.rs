@@ -7,25 +7,25 @@
 //! Invariants: the open tab has its name, and so has the tab with the lessons if there is room. Active faults are shown
 //! at every width. Drawing and clicks use the same layout ([`layout_tabs`]).
 
-use super::layout::{FrameLayout, WidthClass};
+use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
-use super::numbers::{format_count, format_time, plural};
+use super::numbers::{format_count, format_time, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screens::Screen;
-use super::theme::{Background, ColorRole, Theme};
+use super::theme::{BackgroundRole, ColorRole, Theme};
 use super::{attached, glyphs};
 use kafkarium_observer::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Tab {
+struct HeaderTab {
     screen: Screen,
     x: u16,
     text: String,
 }
 
-fn clock_chip(view: &ClusterView) -> (String, ColorRole) {
+fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
@@ -54,18 +54,18 @@ fn clock_chip(view: &ClusterView) -> (String, ColorRole) {
 /// cluster may be changed comes first.
 const ATTACHED_WIDTH_MIN: u16 = 70;
 
-fn is_tight(view: &ClusterView, frame: FrameLayout) -> bool {
+fn is_compact_header(view: &ClusterView, frame: ScreenLayout) -> bool {
     view.host.attached.is_some() && frame.area.width < ATTACHED_WIDTH_MIN
 }
 
 /// The time at the right end.
-fn time_text(view: &ClusterView, frame: FrameLayout) -> String {
-    if is_tight(view, frame) {
+fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
+    if is_compact_header(view, frame) {
         return String::new();
     }
     let decimals = match view.host.attached {
         Some(_) => 0,
-        None if frame.width >= WidthClass::Full => 3,
+        None if frame.width >= WidthBreakpoint::Full => 3,
         None => 1,
     };
     format!(" {} ", format_time(view, view.at_ms, decimals))
@@ -73,20 +73,21 @@ fn time_text(view: &ClusterView, frame: FrameLayout) -> String {
 
 /// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
 /// then only the open tab, then none.
-fn layout_tabs(model: &Model, view: &ClusterView, frame: FrameLayout) -> Vec<Tab> {
-    let is_narrow = frame.width == WidthClass::Narrow;
+fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<HeaderTab> {
+    let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let from = frame.area.x + if is_narrow { 5 } else { 12 };
-    let faults = styled_width(&faults_chip(view, &model.theme, false));
-    let attached = styled_width(&attached::mode_chip(view, &model.theme, frame));
-    let right = width(&time_text(view, frame)) + width(&clock_chip(view).0) + faults + attached;
+    let faults = styled_width(&faults_badge(view, &model.theme, false));
+    let attached = styled_width(&attached::access_mode_badge(view, &model.theme, frame));
+    let right = width(&format_header_time(view, frame)) + width(&clock_badge(view).0) + faults + attached;
     let available = frame.area.right().saturating_sub(from + right);
-    let is_there =
-        |screen: &Screen| !is_tight(view, frame) || *screen == model.screen || attached::supports_screen(*screen);
+    let is_there = |screen: &Screen| {
+        !is_compact_header(view, frame) || *screen == model.screen || attached::supports_screen(*screen)
+    };
     let screens: Vec<Screen> = Screen::ALL.into_iter().filter(is_there).collect();
     let texts = |named: &[Screen]| -> Vec<String> {
         let text = |screen: Screen| match named.contains(&screen) {
-            true => format!(" {} {} ", screen.digit(), screen.name()),
-            false => format!(" {} ", screen.digit()),
+            true => format!(" {} {} ", screen.tab_key(), screen.name()),
+            false => format!(" {} ", screen.tab_key()),
         };
         screens.iter().copied().map(text).collect()
     };
@@ -95,10 +96,10 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: FrameLayout) -> Vec<Tab
     let fits = |texts: &Vec<String>| texts.iter().map(|text| width(text)).sum::<u16>() + 2 <= available;
     let shown = named.iter().copied().chain([&[][..]]).map(texts).find(fits);
     // Then the digits are close together, but the faults are visible.
-    let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.digit())).collect());
+    let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.tab_key())).collect());
     let mut x = from;
     let tab = |(screen, text): (Screen, String)| {
-        let tab = Tab { screen, x, text };
+        let tab = HeaderTab { screen, x, text };
         x += width(&tab.text);
         tab
     };
@@ -106,18 +107,18 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: FrameLayout) -> Vec<Tab
 }
 
 /// The key of the tab at a cell.
-pub fn tab_at(model: &Model, view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Option<&'static str> {
+pub fn tab_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<&'static str> {
     let tabs = layout_tabs(model, view, frame);
-    let is_there = |tab: &&Tab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
-    tabs.iter().find(is_there).map(|tab| tab.screen.digit())
+    let is_there = |tab: &&HeaderTab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
+    tabs.iter().find(is_there).map(|tab| tab.screen.tab_key())
 }
 
 /// Draws the row.
-pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
-    pen.set_background(Rect { y, height: 1, ..frame.area }, Background::Raised);
-    if frame.width == WidthClass::Narrow {
+    pen.set_background(Rect { y, height: 1, ..frame.area }, BackgroundRole::Raised);
+    if frame.width == WidthBreakpoint::Narrow {
         pen.text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
     } else {
         let brand = pen.text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
@@ -126,27 +127,27 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLa
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
         let style = match tab.screen {
-            screen if screen == model.screen => theme.chip(ColorRole::Focus),
+            screen if screen == model.screen => theme.badge(ColorRole::Focus),
             // The lesson's tab is bright, so that the user finds the way back.
             Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
             _ => theme.fg(ColorRole::Dim),
         };
         at = pen.text(tab.x, y, width(&tab.text), &tab.text, style);
     }
-    let (chip, role) = clock_chip(view);
-    let mut right = pen.text_right(at, end, y, &time_text(view, frame), theme.bold(ColorRole::Text));
-    right = pen.text_right(at, right, y, &chip, theme.chip(role)).saturating_sub(1);
-    let has_key = frame.width >= WidthClass::Medium && model.past.is_none();
-    let (full, bare) = (faults_chip(view, theme, has_key), faults_chip(view, theme, false));
+    let (chip, role) = clock_badge(view);
+    let mut right = pen.text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
+    right = pen.text_right(at, right, y, &chip, theme.badge(role)).saturating_sub(1);
+    let has_key = frame.width >= WidthBreakpoint::Medium && model.past.is_none();
+    let (full, bare) = (faults_badge(view, theme, has_key), faults_badge(view, theme, false));
     if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
         right = pen.styled_text_right(at, right, y, chip);
     } else if let Some(chip) = bare.first() {
         // Without a gap it always has room.
         right = pen.styled_text_right(at, right + 1, y, std::slice::from_ref(chip));
     }
-    let chip = attached::mode_chip(view, theme, frame);
+    let chip = attached::access_mode_badge(view, theme, frame);
     let fits = at + styled_width(&chip) <= right;
-    right = pen.styled_text_right(at, right, y, &if fits { chip } else { attached::short_mode_chip(view, theme) });
+    right = pen.styled_text_right(at, right, y, &if fits { chip } else { attached::short_mode_badge(view, theme) });
     at += 1;
     if let Some(notice) = &view.host.notice {
         right = pen.styled_text_right(
@@ -159,17 +160,17 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLa
     match (view.host.world, &view.host.attached) {
         (Some(world), _) => draw_sim_info(pen, view, world, at, right, y),
         (None, Some(_)) => attached::draw_summary(pen, view, at, right, y),
-        (None, None) => draw_servers(pen, view, at, right, y),
+        (None, None) => draw_bootstrap_servers(pen, view, at, right, y),
     }
 }
 
 /// `2 faults u undo `: nothing while there are none.
-fn faults_chip(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledText<'static>> {
+fn faults_badge(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledText<'static>> {
     if view.faults.is_empty() {
         return Vec::new();
     }
-    let text = plural(view.faults.len() as u64, "fault");
-    let mut chip = vec![styled(format!(" {text} "), theme.chip(ColorRole::Lag))];
+    let text = pluralize(view.faults.len() as u64, "fault");
+    let mut chip = vec![styled(format!(" {text} "), theme.badge(ColorRole::Lag))];
     if has_key {
         chip.extend(theme.key_hint(" u", " undo "));
     }
@@ -177,10 +178,10 @@ fn faults_chip(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledTe
     chip
 }
 
-/// Facts about the simulated cluster, as many as fit.
+/// Details of the simulated cluster, as many as fit.
 fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
-    let host = format!("{} · {}   ", view.host.name, plural(view.brokers.len() as u64, "broker"));
+    let host = format!("{} · {}   ", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
     let branch = if world.branch > 1 { format!("  branch {}", world.branch) } else { String::new() };
     let seed = format!("seed {}", world.seed);
     let step = format!("  step {}", format_count(world.steps));
@@ -200,14 +201,14 @@ fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, f
 }
 
 /// The host and the bootstrap servers, as much as fits.
-fn draw_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
-    let host = format!("{} · {}", view.host.name, plural(view.brokers.len() as u64, "broker"));
+    let host = format!("{} · {}", view.host.name, pluralize(view.brokers.len() as u64, "broker"));
     let all = &view.host.bootstrap_servers;
     let first = all.split(',').next().unwrap_or_default();
     let more = all.split(',').count().saturating_sub(1);
     let short = if more > 0 { format!("{first} +{more}") } else { first.to_string() };
-    let range = port_range(all).unwrap_or_else(|| short.clone());
+    let range = format_port_range(all).unwrap_or_else(|| short.clone());
     let http = view.host.http.as_deref().unwrap_or_default();
     // Most HTTP clients are on this machine and need only the port.
     let http_port = http.rsplit_once(':').map(|(_, port)| format!("HTTP :{port}")).unwrap_or_default();
@@ -242,7 +243,7 @@ fn draw_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y:
 }
 
 /// `localhost:9092–9096` for servers of one host with ports in a row.
-fn port_range(servers: &str) -> Option<String> {
+fn format_port_range(servers: &str) -> Option<String> {
     let mut host = None;
     let mut ports: Vec<u16> = Vec::new();
     for server in servers.split(',') {

@@ -3,12 +3,12 @@
 //! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual always match. An
 //! action is a function of its screen. Shared keys without an action (`↵`, `Tab`) are handled by the screen.
 //!
-//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overriding`). Most
+//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overrides_global`). Most
 //! lower-case keys only read, and most upper-case keys change something.
 //!
 //! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
 
-use super::list::ListMove;
+use super::list::SelectionMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
@@ -21,7 +21,7 @@ pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
 
 /// The section of the help that lists a binding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum KeyGroup {
+pub enum HelpSection {
     /// The same everywhere.
     Everywhere,
     /// The clock.
@@ -34,59 +34,59 @@ pub enum KeyGroup {
 
 /// What a binding needs of the host to be offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Requirement {
+pub enum HostCapability {
     Nothing,
     /// A cluster, not only a recording.
     Cluster,
     /// A cluster that may be changed.
     Change,
-    /// `Capabilities::pause`.
+    /// `HostCapabilities::pause`.
     Pause,
-    /// `Capabilities::slow`.
+    /// `HostCapabilities::slow`.
     Slow,
-    /// `Capabilities::step`.
+    /// `HostCapabilities::step`.
     Step,
-    /// `Capabilities::rewind`.
+    /// `HostCapabilities::rewind`.
     Rewind,
-    /// `Capabilities::rewind` or `Capabilities::recall`.
+    /// `HostCapabilities::rewind` or `HostCapabilities::recall`.
     Past,
-    /// `Capabilities::step`, or a recording with single frames.
+    /// `HostCapabilities::step`, or a recording with single frames.
     Frames,
-    /// `Capabilities::faults`.
+    /// `HostCapabilities::faults`.
     Faults,
-    /// `Capabilities::demo`.
+    /// `HostCapabilities::demo`.
     Demo,
-    /// `Capabilities::refresh`.
+    /// `HostCapabilities::refresh`.
     Refresh,
-    /// `Capabilities::sql`.
+    /// `HostCapabilities::sql`.
     Sql,
 }
 
-impl Requirement {
+impl HostCapability {
     /// Whether the host can do it.
-    pub(crate) fn is_met(self, host: &HostInfo) -> bool {
+    pub(crate) fn is_available(self, host: &HostInfo) -> bool {
         let can = host.can;
         match self {
-            Requirement::Nothing => true,
-            Requirement::Cluster => !host.is_recording(),
-            Requirement::Change => host.may_change(),
-            Requirement::Pause => can.pause,
-            Requirement::Slow => can.slow,
-            Requirement::Step => can.step,
-            Requirement::Rewind => can.rewind,
-            Requirement::Past => can.rewind || can.recall,
-            Requirement::Frames => can.step || can.recall,
-            Requirement::Faults => can.faults,
-            Requirement::Demo => can.demo,
-            Requirement::Refresh => can.refresh,
-            Requirement::Sql => can.sql,
+            HostCapability::Nothing => true,
+            HostCapability::Cluster => !host.is_recording(),
+            HostCapability::Change => host.may_change(),
+            HostCapability::Pause => can.pause,
+            HostCapability::Slow => can.slow,
+            HostCapability::Step => can.step,
+            HostCapability::Rewind => can.rewind,
+            HostCapability::Past => can.rewind || can.recall,
+            HostCapability::Frames => can.step || can.recall,
+            HostCapability::Faults => can.faults,
+            HostCapability::Demo => can.demo,
+            HostCapability::Refresh => can.refresh,
+            HostCapability::Sql => can.sql,
         }
     }
 }
 
 /// The entry of a binding in the hint row.
 #[derive(Debug, Clone, Copy)]
-pub struct Hint {
+pub struct KeyHint {
     /// Its place in the row.
     pub position: u8,
     /// The keys as the row shows them.
@@ -105,16 +105,16 @@ pub struct KeyBinding {
     /// The action. `None`: the row only describes keys of another row.
     pub action: Option<KeyAction>,
     /// Its section of the help.
-    pub group: KeyGroup,
-    pub need: Requirement,
+    pub group: HelpSection,
+    pub requirement: HostCapability,
     /// Its entry in the hint row.
-    pub hint: Option<Hint>,
+    pub hint: Option<KeyHint>,
     /// The commands of the language that it runs.
     pub commands: &'static [&'static str],
     /// It changes or queries the present cluster, so it is refused in the past.
     pub is_present_only: bool,
     /// On this screen it replaces a key that all other screens share.
-    pub overrides_shared: bool,
+    pub is_override: bool,
     /// It works even if the terminal is too small to show anything.
     pub ignores_min_size: bool,
     /// The screen itself handles these keys while the user types or answers.
@@ -131,12 +131,12 @@ pub(crate) const fn help_only(keys: &'static str, help: &'static str) -> KeyBind
         keys,
         help,
         action: None,
-        group: KeyGroup::Screen,
-        need: Requirement::Nothing,
+        group: HelpSection::Screen,
+        requirement: HostCapability::Nothing,
         hint: None,
         commands: &[],
         is_present_only: false,
-        overrides_shared: false,
+        is_override: false,
         ignores_min_size: false,
         is_screen_handled: false,
     }
@@ -149,22 +149,22 @@ pub(crate) const fn hint_only(keys: &'static str, position: u8, label: fn(&Model
 
 /// Space in the hint row, with its effect on the clock.
 pub(crate) const fn pause_hint_at(position: u8) -> KeyBinding {
-    hint_only("Space", position, |model| space_hint(&model.view)).needs(Requirement::Pause)
+    hint_only("Space", position, |model| pause_key_hint(&model.view)).requires(HostCapability::Pause)
 }
 
 impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn needs(self, need: Requirement) -> KeyBinding {
-        KeyBinding { need, ..self }
+    pub const fn requires(self, requirement: HostCapability) -> KeyBinding {
+        KeyBinding { requirement, ..self }
     }
 
     /// With its place in the hint row.
     pub const fn hint(self, position: u8, keys: &'static str, label: fn(&Model) -> &'static str) -> KeyBinding {
-        KeyBinding { hint: Some(Hint { position, keys, label }), ..self }
+        KeyBinding { hint: Some(KeyHint { position, keys, label }), ..self }
     }
 
     /// With the commands that it stands for.
-    pub const fn runs(self, commands: &'static [&'static str]) -> KeyBinding {
+    pub const fn with_commands(self, commands: &'static [&'static str]) -> KeyBinding {
         KeyBinding { commands, ..self }
     }
 
@@ -174,13 +174,13 @@ impl KeyBinding {
     }
 
     /// Replaces a shared key.
-    pub(crate) const fn overriding(self) -> KeyBinding {
-        KeyBinding { overrides_shared: true, ..self }
+    pub(crate) const fn overrides_global(self) -> KeyBinding {
+        KeyBinding { is_override: true, ..self }
     }
 
     /// A variant of the same key that does less; another row describes it.
     pub(crate) const fn unlisted(self, action: KeyAction) -> KeyBinding {
-        KeyBinding { group: KeyGroup::Unlisted, action: Some(action), commands: &[], ..self }
+        KeyBinding { group: HelpSection::Unlisted, action: Some(action), commands: &[], ..self }
     }
 
     /// Handled by the screen itself.
@@ -192,7 +192,7 @@ impl KeyBinding {
         KeyBinding { ignores_min_size: true, ..self }
     }
 
-    const fn in_group(self, group: KeyGroup) -> KeyBinding {
+    const fn in_group(self, group: HelpSection) -> KeyBinding {
         KeyBinding { group, ..self }
     }
 
@@ -204,20 +204,20 @@ impl KeyBinding {
 
 /// The key bindings of one screen.
 #[derive(Debug, Clone, Copy)]
-pub struct KeyTable(pub &'static [KeyBinding]);
+pub struct ScreenKeymap(pub &'static [KeyBinding]);
 
-impl KeyTable {
+impl ScreenKeymap {
     /// The rows of the help: what each needs, its keys, and its text.
-    pub fn iter(self) -> impl Iterator<Item = (&'static Requirement, &'static str, &'static str)> {
-        let is_listed = |row: &&KeyBinding| row.group != KeyGroup::Unlisted && !row.help.is_empty();
-        self.0.iter().filter(is_listed).map(|row| (&row.need, row.keys, row.help))
+    pub fn help_rows(self) -> impl Iterator<Item = (&'static HostCapability, &'static str, &'static str)> {
+        let is_listed = |row: &&KeyBinding| row.group != HelpSection::Unlisted && !row.help.is_empty();
+        self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
 
     /// The present hint row: keys and their words, in order.
     pub fn hints(self, model: &Model) -> Vec<(&'static str, &'static str)> {
         let host = &model.view.host;
-        let mut hints: Vec<Hint> =
-            self.0.iter().filter(|row| row.need.is_met(host)).filter_map(|row| row.hint).collect();
+        let mut hints: Vec<KeyHint> =
+            self.0.iter().filter(|row| row.requirement.is_available(host)).filter_map(|row| row.hint).collect();
         hints.sort_by_key(|hint| hint.position);
         let labels = hints.into_iter().map(|hint| (hint.keys, (hint.label)(model)));
         labels.filter(|(_, label)| !label.is_empty()).collect()
@@ -225,52 +225,60 @@ impl KeyTable {
 }
 
 const fn global_key(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
-    key(keys, help, action).in_group(KeyGroup::Everywhere)
+    key(keys, help, action).in_group(HelpSection::Everywhere)
 }
 
-const fn time_key(keys: &'static str, help: &'static str, need: Requirement, action: KeyAction) -> KeyBinding {
-    key(keys, help, action).needs(need).in_group(KeyGroup::Time)
+const fn time_key(keys: &'static str, help: &'static str, need: HostCapability, action: KeyAction) -> KeyBinding {
+    key(keys, help, action).requires(need).in_group(HelpSection::Time)
 }
 
 /// The shared keys, without those that open a screen.
 const SHARED: &[KeyBinding] = &[
-    help_only("Tab", "next pane").in_group(KeyGroup::Everywhere),
-    help_only("⇧Tab", "previous pane").in_group(KeyGroup::Everywhere),
-    help_only("↵", "open").in_group(KeyGroup::Everywhere),
-    help_only("Esc", "back").in_group(KeyGroup::Everywhere),
+    help_only("Tab", "next pane").in_group(HelpSection::Everywhere),
+    help_only("⇧Tab", "previous pane").in_group(HelpSection::Everywhere),
+    help_only("↵", "open").in_group(HelpSection::Everywhere),
+    help_only("Esc", "back").in_group(HelpSection::Everywhere),
     global_key(":", "every command", |model| update::open_palette(model, "")),
-    help_only("/", "filter this list").in_group(KeyGroup::Everywhere).runs(&["filter"]),
-    global_key("? F1", "this help", update::open_help).runs(&["help"]),
+    help_only("/", "filter this list").in_group(HelpSection::Everywhere).with_commands(&["filter"]),
+    global_key("? F1", "this help", update::open_help).with_commands(&["help"]),
     global_key("w", "explain the headline or row", update::open_explanation),
-    help_only("x", "all actions").in_group(KeyGroup::Everywhere),
-    global_key("r", "refresh", |_| vec![Cmd::Refresh]).needs(Requirement::Refresh),
-    global_key("y", "copy the bootstrap servers", update::copy_servers).runs(&["copy"]),
-    global_key("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).runs(&["screenshot"]),
+    help_only("x", "all actions").in_group(HelpSection::Everywhere),
+    global_key("r", "refresh", |_| vec![Cmd::Refresh]).requires(HostCapability::Refresh),
+    global_key("y", "copy the bootstrap servers", update::copy_bootstrap_servers).with_commands(&["copy"]),
+    global_key("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).with_commands(&["screenshot"]),
     global_key("P", "presenter mode", update::toggle_presenter),
-    global_key("q", "quit", update::quit).runs(&["quit"]).at_any_size(),
+    global_key("q", "quit", update::quit).with_commands(&["quit"]).at_any_size(),
     global_key("Ctrl-C", "quit (twice: at once)", update::quit).at_any_size(),
     global_key("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
-    global_key("H", "remove every fault", changes::heal).needs(Requirement::Faults).runs(&["heal"]).present_only(),
-    global_key("u", "undo the last fault", changes::undo).needs(Requirement::Faults).runs(&["undo"]).present_only(),
-    key("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_group(KeyGroup::Unlisted),
-    key("Ctrl-P", "every command", |model| update::open_palette(model, "")).in_group(KeyGroup::Unlisted),
-    time_key("Space", "pause, run", Requirement::Pause, time::toggle_pause).runs(&["pause", "run"]).at_any_size(),
-    time_key(".", "a step forward", Requirement::Frames, time::step).runs(&["step"]),
-    time_key(",", "a step back", Requirement::Frames, time::step_back),
-    time_key("[", "a second back", Requirement::Past, time::second_back).runs(&["rewind"]),
-    time_key("]", "a second forward", Requirement::Past, time::second_forward),
-    time_key("B", "start a new history here", Requirement::Rewind, time::branch).runs(&["branch"]),
-    time_key("{", "previous event", Requirement::Nothing, |model| time::jump_to_event(model, false)),
-    time_key("}", "next event", Requirement::Nothing, |model| time::jump_to_event(model, true)),
-    time_key("-", "slower", Requirement::Slow, |model| time::change_speed(model, false)).present_only(),
-    time_key("=", "faster", Requirement::Slow, |model| time::change_speed(model, true)).present_only(),
-    time_key("+", "faster", Requirement::Slow, |model| time::change_speed(model, true))
+    global_key("H", "remove every fault", changes::heal_all)
+        .requires(HostCapability::Faults)
+        .with_commands(&["heal"])
+        .present_only(),
+    global_key("u", "undo the last fault", changes::undo_last_fault)
+        .requires(HostCapability::Faults)
+        .with_commands(&["undo"])
+        .present_only(),
+    key("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_group(HelpSection::Unlisted),
+    key("Ctrl-P", "every command", |model| update::open_palette(model, "")).in_group(HelpSection::Unlisted),
+    time_key("Space", "pause, run", HostCapability::Pause, time::toggle_pause)
+        .with_commands(&["pause", "run"])
+        .at_any_size(),
+    time_key(".", "a step forward", HostCapability::Frames, time::step).with_commands(&["step"]),
+    time_key(",", "a step back", HostCapability::Frames, time::step_back),
+    time_key("[", "a second back", HostCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
+    time_key("]", "a second forward", HostCapability::Past, time::seek_second_forward),
+    time_key("B", "start a new history here", HostCapability::Rewind, time::branch_history).with_commands(&["branch"]),
+    time_key("{", "previous event", HostCapability::Nothing, |model| time::jump_to_event(model, false)),
+    time_key("}", "next event", HostCapability::Nothing, |model| time::jump_to_event(model, true)),
+    time_key("-", "slower", HostCapability::Slow, |model| time::change_speed(model, false)).present_only(),
+    time_key("=", "faster", HostCapability::Slow, |model| time::change_speed(model, true)).present_only(),
+    time_key("+", "faster", HostCapability::Slow, |model| time::change_speed(model, true))
         .present_only()
-        .in_group(KeyGroup::Unlisted),
-    time_key("End", "return to the present", Requirement::Nothing, time::go_live),
-    time_key("'", "go to the message or mark", Requirement::Nothing, update::go_to_toast_target),
-    time_key("m", "mark this time", Requirement::Past, time::add_mark),
-    time_key("Z", "length of the timeline", Requirement::Nothing, time::cycle_window),
+        .in_group(HelpSection::Unlisted),
+    time_key("End", "return to the present", HostCapability::Nothing, time::go_to_present),
+    time_key("'", "go to the message or mark", HostCapability::Nothing, update::go_to_toast_target),
+    time_key("m", "mark this time", HostCapability::Past, time::add_mark),
+    time_key("Z", "length of the timeline", HostCapability::Nothing, time::cycle_timeline_span),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
@@ -280,7 +288,7 @@ pub const KEYMAP: &[KeyBinding] = &{
     while at < all.len() {
         all[at] = match at.checked_sub(Screen::ALL.len()) {
             Some(shared) => SHARED[shared],
-            None => Screen::ALL[at].spec().tab.in_group(KeyGroup::Everywhere),
+            None => Screen::ALL[at].spec().tab.in_group(HelpSection::Everywhere),
         };
         at += 1;
     }
@@ -288,51 +296,59 @@ pub const KEYMAP: &[KeyBinding] = &{
 };
 
 /// Keys that move the selection, on every screen.
-const MOVES: [(&str, ListMove); 8] = [
-    ("k ↑", ListMove::Up),
-    ("j ↓", ListMove::Down),
-    ("h ←", ListMove::Left),
-    ("l →", ListMove::Right),
-    ("PgUp Ctrl-U", ListMove::PageUp),
-    ("PgDn Ctrl-D", ListMove::PageDown),
-    ("g Home", ListMove::First),
-    ("G", ListMove::Last),
+const MOVES: [(&str, SelectionMove); 8] = [
+    ("k ↑", SelectionMove::Up),
+    ("j ↓", SelectionMove::Down),
+    ("h ←", SelectionMove::Left),
+    ("l →", SelectionMove::Right),
+    ("PgUp Ctrl-U", SelectionMove::PageUp),
+    ("PgDn Ctrl-D", SelectionMove::PageDown),
+    ("g Home", SelectionMove::First),
+    ("G", SelectionMove::Last),
 ];
 
 /// Kills the selected broker.
 pub const KILL: KeyBinding =
-    key("K", "kill −9", changes::kill).needs(Requirement::Faults).runs(&["kill"]).present_only();
+    key("K", "kill −9", changes::kill_broker).requires(HostCapability::Faults).with_commands(&["kill"]).present_only();
 /// Restarts it, or starts it.
-pub(crate) const RESTART: KeyBinding = key("R", "restart, or start", changes::restart)
-    .needs(Requirement::Faults)
-    .runs(&["restart", "start"])
+pub(crate) const RESTART: KeyBinding = key("R", "restart, or start", changes::restart_broker)
+    .requires(HostCapability::Faults)
+    .with_commands(&["restart", "start"])
     .present_only();
 /// Suspends or resumes it.
-pub(crate) const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::suspend)
-    .needs(Requirement::Faults)
-    .runs(&["suspend", "resume"])
+pub(crate) const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::toggle_suspend)
+    .requires(HostCapability::Faults)
+    .with_commands(&["suspend", "resume"])
     .present_only();
 /// Cuts its power.
-pub(crate) const POWER_LOSS: KeyBinding =
-    key("O", "power loss", changes::power_loss).needs(Requirement::Faults).runs(&["powerloss"]).present_only();
-/// Asks which of its links to cut.
+pub(crate) const POWER_LOSS: KeyBinding = key("O", "power loss", changes::cut_broker_power)
+    .requires(HostCapability::Faults)
+    .with_commands(&["powerloss"])
+    .present_only();
+/// Opens the menu of its links to cut.
 pub(crate) const CUT: KeyBinding = key("X", "cut a link, both ways", changes::open_cut_menu)
-    .needs(Requirement::Faults)
-    .runs(&["link cut"])
+    .requires(HostCapability::Faults)
+    .with_commands(&["link cut"])
     .present_only();
 /// Opens the form of a record.
-pub(crate) const PRODUCE: KeyBinding =
-    key("p", "produce", update::open_produce_form).needs(Requirement::Change).runs(&["produce"]).present_only();
+pub(crate) const PRODUCE: KeyBinding = key("p", "produce", update::open_produce_form)
+    .requires(HostCapability::Change)
+    .with_commands(&["produce"])
+    .present_only();
 /// Opens the form of a consumer.
-pub(crate) const CONSUME: KeyBinding =
-    key("c", "consume", update::open_consume_form).needs(Requirement::Cluster).runs(&["consume"]).present_only();
+pub(crate) const CONSUME: KeyBinding = key("c", "consume", update::open_consume_form)
+    .requires(HostCapability::Cluster)
+    .with_commands(&["consume"])
+    .present_only();
 /// Opens the form of a topic.
-pub(crate) const NEW_TOPIC: KeyBinding =
-    key("n", "new topic", update::open_topic_form).needs(Requirement::Change).runs(&["topic create"]).present_only();
+pub(crate) const NEW_TOPIC: KeyBinding = key("n", "new topic", update::open_topic_form)
+    .requires(HostCapability::Change)
+    .with_commands(&["topic create"])
+    .present_only();
 /// Deletes the topic of the selected partition.
 pub(crate) const DELETE_TOPIC: KeyBinding = key("D", "delete the topic", changes::delete_topic)
-    .needs(Requirement::Change)
-    .runs(&["topic delete"])
+    .requires(HostCapability::Change)
+    .with_commands(&["topic delete"])
     .present_only();
 
 /// The name of a key press in the tables; `None`: no table has it.
@@ -373,18 +389,18 @@ pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
 }
 
 /// The row that binds a key on a screen: its own before the shared ones.
-pub(crate) fn find_binding(parts: &ScreenSpec, name: &str) -> Option<&'static KeyBinding> {
-    parts.keys.0.iter().chain(KEYMAP).find(|row| row.action.is_some() && row.has_key(name))
+pub(crate) fn find_binding(spec: &ScreenSpec, name: &str) -> Option<&'static KeyBinding> {
+    spec.keys.0.iter().chain(KEYMAP).find(|row| row.action.is_some() && row.has_key(name))
 }
 
 /// How a key moves the selection.
-pub(crate) fn movement(name: &str) -> Option<ListMove> {
+pub(crate) fn list_move_for_key(name: &str) -> Option<SelectionMove> {
     MOVES.into_iter().find(|(keys, _)| keys.split(' ').any(|key| key == name)).map(|(_, to)| to)
 }
 
 /// The name of a key on a screen, and its help text.
-pub(crate) fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
-    let row = parts.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
+pub(crate) fn key_help(spec: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
+    let row = spec.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
     Some((row.keys.split(' ').find(|keys| *keys == name)?, row.help))
 }
 
@@ -395,7 +411,7 @@ pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
 }
 
 /// The effect of Space on the clock, in a word.
-pub fn space_hint(view: &ClusterView) -> &'static str {
+pub fn pause_key_hint(view: &ClusterView) -> &'static str {
     if matches!(view.clock, ClockMode::Live { .. }) { "pause" } else { "run" }
 }
 
@@ -403,7 +419,7 @@ pub fn space_hint(view: &ClusterView) -> &'static str {
 mod tests {
     use super::*;
     use crate::screens::records;
-    use kafkarium_observer::view::{AttachedStatus, Capabilities};
+    use kafkarium_observer::view::{AttachedClusterStatus, HostCapabilities};
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
@@ -416,20 +432,20 @@ mod tests {
 
     #[test]
     fn no_screen_binds_a_key_twice() {
-        for parts in tables() {
+        for spec in tables() {
             let mut bound: BTreeSet<&str> = MOVES.iter().flat_map(|(keys, _)| key_names(keys)).collect();
-            let own = parts.keys.0.iter().filter(|row| row.action.is_some());
-            let is_replaced = |word: &str| own.clone().any(|row| row.overrides_shared && row.has_key(word));
+            let own = spec.keys.0.iter().filter(|row| row.action.is_some());
+            let is_replaced = |word: &str| own.clone().any(|row| row.is_override && row.has_key(word));
             let shared = KEYMAP.iter().filter(|row| row.action.is_some()).flat_map(|row| key_names(row.keys));
             let shared = shared.filter(|word| !is_replaced(word));
             for word in own.clone().flat_map(|row| key_names(row.keys)).chain(shared) {
-                assert!(bound.insert(word), "{}: {word} is bound twice", parts.name);
+                assert!(bound.insert(word), "{}: {word} is bound twice", spec.name);
             }
-            for row in own.filter(|row| row.overrides_shared) {
+            for row in own.filter(|row| row.is_override) {
                 assert!(
                     KEYMAP.iter().any(|shared| shared.has_key(row.keys)),
                     "{}: {} replaces nothing",
-                    parts.name,
+                    spec.name,
                     row.keys
                 );
             }
@@ -439,15 +455,15 @@ mod tests {
     /// A row or hint for a key without an effect would mislead.
     #[test]
     fn every_key_in_help_and_hints_is_bound() {
-        for parts in tables() {
-            let hints = parts.keys.0.iter().filter_map(|row| Some((row, row.hint?.keys)));
-            let described = parts.keys.0.iter().map(|row| (row, row.keys)).chain(hints);
+        for spec in tables() {
+            let hints = spec.keys.0.iter().filter_map(|row| Some((row, row.hint?.keys)));
+            let described = spec.keys.0.iter().map(|row| (row, row.keys)).chain(hints);
             for (row, keys) in described.filter(|(row, _)| !row.is_screen_handled) {
-                let is_bound = |word: &str| movement(word).is_some() || find_binding(parts, word).is_some();
+                let is_bound = |word: &str| list_move_for_key(word).is_some() || find_binding(spec, word).is_some();
                 for word in key_names(keys) {
                     // A narrow row writes `hjkl` for four of them.
                     let is_bound = is_bound(word) || word.chars().all(|letter| is_bound(&letter.to_string()));
-                    assert!(is_bound, "{}: {word} of “{}” does nothing", parts.name, row.help);
+                    assert!(is_bound, "{}: {word} of “{}” does nothing", spec.name, row.help);
                 }
             }
         }
@@ -456,14 +472,15 @@ mod tests {
     #[test]
     fn a_recording_offers_no_cluster_key_and_a_read_only_cluster_no_key_that_changes_it() {
         let recording =
-            HostInfo { can: Capabilities { recall: true, ..Capabilities::default() }, ..HostInfo::default() };
-        let rows = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
-        let offered: Vec<_> = rows.filter(|row| row.need.is_met(&recording)).map(|row| (row.keys, row.help)).collect();
+            HostInfo { can: HostCapabilities { recall: true, ..HostCapabilities::default() }, ..HostInfo::default() };
+        let rows = tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
+        let offered: Vec<_> =
+            rows.filter(|row| row.requirement.is_available(&recording)).map(|row| (row.keys, row.help)).collect();
         assert_eq!(offered, []);
-        let can = Capabilities { pause: true, recall: true, ..Capabilities::default() };
-        let read_only = HostInfo { can, attached: Some(AttachedStatus::default()), ..HostInfo::default() };
+        let can = HostCapabilities { pause: true, recall: true, ..HostCapabilities::default() };
+        let read_only = HostInfo { can, attached: Some(AttachedClusterStatus::default()), ..HostInfo::default() };
         assert_eq!(
-            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.need.is_met(&read_only)),
+            [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.requirement.is_available(&read_only)),
             [false, false, false, true]
         );
     }
@@ -487,7 +504,7 @@ mod tests {
         let modifiers = [KeyModifiers::NONE, KeyModifiers::CONTROL];
         let pressed = codes.flat_map(|code| modifiers.map(|held| key_name(&KeyEvent::new(code, held))));
         let pressed: BTreeSet<String> = pressed.flatten().collect();
-        let own = tables().flat_map(|parts| parts.keys.0).chain(KEYMAP).map(|row| row.keys);
+        let own = tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).map(|row| row.keys);
         for word in own.chain(MOVES.map(|(keys, _)| keys)).flat_map(key_names) {
             assert!(pressed.contains(word), "no key is called {word}");
         }

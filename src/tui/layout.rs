@@ -15,7 +15,7 @@ pub const MIN_SIZE: (u16, u16) = (60, 16);
 
 /// Classes of width.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum WidthClass {
+pub enum WidthBreakpoint {
     /// 60–99: one pane, digits as tabs, the short headline.
     Narrow,
     /// 100–139: short labels, the medium headline.
@@ -26,20 +26,20 @@ pub enum WidthClass {
     Wide,
 }
 
-impl WidthClass {
-    fn from_columns(cells: u16) -> WidthClass {
+impl WidthBreakpoint {
+    fn from_columns(cells: u16) -> WidthBreakpoint {
         match cells {
-            ..100 => WidthClass::Narrow,
-            100..140 => WidthClass::Medium,
-            140..180 => WidthClass::Full,
-            _ => WidthClass::Wide,
+            ..100 => WidthBreakpoint::Narrow,
+            100..140 => WidthBreakpoint::Medium,
+            140..180 => WidthBreakpoint::Full,
+            _ => WidthBreakpoint::Wide,
         }
     }
 }
 
 /// Classes of height.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum HeightClass {
+pub enum HeightBreakpoint {
     /// 16–29: no borders, one row of timeline.
     Short,
     /// 30–39: cards of 5 rows, timeline of 4.
@@ -48,19 +48,19 @@ pub enum HeightClass {
     Tall,
 }
 
-impl HeightClass {
-    fn from_rows(rows: u16) -> HeightClass {
+impl HeightBreakpoint {
+    fn from_rows(rows: u16) -> HeightBreakpoint {
         match rows {
-            ..30 => HeightClass::Short,
-            30..40 => HeightClass::Middle,
-            _ => HeightClass::Tall,
+            ..30 => HeightBreakpoint::Short,
+            30..40 => HeightBreakpoint::Middle,
+            _ => HeightBreakpoint::Tall,
         }
     }
 }
 
 /// How many rows a screen leaves for the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TimelineShare {
+pub enum TimelineHeight {
     /// As usual for the height.
     Usual,
     /// Lanes with names on a tall terminal, else one row: for screens that use every row.
@@ -71,12 +71,12 @@ pub enum TimelineShare {
 
 /// The layout around every screen: header, headline, body, timeline and hints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FrameLayout {
+pub struct ScreenLayout {
     pub area: Rect,
     /// Class of width.
-    pub width: WidthClass,
+    pub width: WidthBreakpoint,
     /// Class of height.
-    pub height: HeightClass,
+    pub height: HeightBreakpoint,
     /// Row of the header.
     pub header: u16,
     /// Row of the headline.
@@ -92,13 +92,13 @@ pub struct FrameLayout {
     pub is_lesson_view: bool,
 }
 
-impl FrameLayout {
+impl ScreenLayout {
     /// The frame of a screen that is shown beside a lesson: all of `area` is its body.
-    pub fn within(area: Rect) -> FrameLayout {
-        let (width, height) = (WidthClass::from_columns(area.width), HeightClass::from_rows(area.height));
+    pub fn for_lesson_pane(area: Rect) -> ScreenLayout {
+        let (width, height) = (WidthBreakpoint::from_columns(area.width), HeightBreakpoint::from_rows(area.height));
         let none = Rect { y: area.bottom(), height: 0, ..area };
         let (header, headline, hints) = (area.y, area.y, area.bottom());
-        FrameLayout {
+        ScreenLayout {
             area,
             width,
             height,
@@ -113,27 +113,29 @@ impl FrameLayout {
     }
 
     /// The frame for an area, or `None` where it is too small.
-    pub fn new(area: Rect, share: TimelineShare) -> Option<FrameLayout> {
+    pub fn new(area: Rect, share: TimelineHeight) -> Option<ScreenLayout> {
         if area.width < MIN_SIZE.0 || area.height < MIN_SIZE.1 {
             return None;
         }
-        let (width, height) = (WidthClass::from_columns(area.width), HeightClass::from_rows(area.height));
-        let (headline, body_from) = if height == HeightClass::Short { (1, 2) } else { (2, 4) };
+        let (width, height) = (WidthBreakpoint::from_columns(area.width), HeightBreakpoint::from_rows(area.height));
+        let (headline, body_from) = if height == HeightBreakpoint::Short { (1, 2) } else { (2, 4) };
         let timeline = match (height, share) {
-            (HeightClass::Short, _) | (_, TimelineShare::Least) | (HeightClass::Middle, TimelineShare::Less) => 1,
-            (HeightClass::Middle, TimelineShare::Usual) | (HeightClass::Tall, TimelineShare::Less) => 4,
-            (HeightClass::Tall, TimelineShare::Usual) => 6,
+            (HeightBreakpoint::Short, _)
+            | (_, TimelineHeight::Least)
+            | (HeightBreakpoint::Middle, TimelineHeight::Less) => 1,
+            (HeightBreakpoint::Middle, TimelineHeight::Usual) | (HeightBreakpoint::Tall, TimelineHeight::Less) => 4,
+            (HeightBreakpoint::Tall, TimelineHeight::Usual) => 6,
         };
         let hints = area.bottom() - 1;
         let timeline = Rect { x: area.x, y: hints - timeline, width: area.width, height: timeline };
         let body_y = area.y + body_from;
-        Some(FrameLayout {
+        Some(ScreenLayout {
             area,
             width,
             height,
             header: area.y,
             headline: area.y + headline,
-            ledger: (height != HeightClass::Short).then_some(area.y + 3),
+            ledger: (height != HeightBreakpoint::Short).then_some(area.y + 3),
             body: Rect { x: area.x, y: body_y, width: area.width, height: timeline.y.saturating_sub(body_y) },
             timeline,
             hints,
@@ -145,15 +147,15 @@ impl FrameLayout {
 /// With fewer rows there is no row for the ledger.
 const LEDGER_ROWS: u16 = 20;
 
-impl FrameLayout {
+impl ScreenLayout {
     /// The same with a row for the ledger even if rows are scarce: the body then has one less.
     #[must_use]
-    pub fn with_ledger(self) -> FrameLayout {
+    pub fn with_ledger_row(self) -> ScreenLayout {
         if self.ledger.is_some() || self.area.height < LEDGER_ROWS {
             return self;
         }
         let body = Rect { y: self.body.y + 1, height: self.body.height.saturating_sub(1), ..self.body };
-        FrameLayout { ledger: Some(self.body.y), body, ..self }
+        ScreenLayout { ledger: Some(self.body.y), body, ..self }
     }
 }
 
@@ -171,9 +173,9 @@ pub struct BrokerColumn {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterLayout {
     /// The frame around it.
-    pub frame: FrameLayout,
+    pub frame: ScreenLayout,
     /// Totals and cards.
-    pub heads: Rect,
+    pub cards_area: Rect,
     /// Row of the column headings.
     pub headings: Option<u16>,
     /// The rows of partitions with their group headings and the `… more` line.
@@ -185,7 +187,7 @@ pub struct ClusterLayout {
     /// Brokers that do not fit.
     pub hidden: usize,
     /// How a cell of the matrix is laid out.
-    pub shape: BarShape,
+    pub shape: LogBarLayout,
     /// Cells for a partition's name, from column 3.
     pub name_cells: u16,
     /// Column where the epoch ends.
@@ -198,7 +200,7 @@ pub struct ClusterLayout {
 
 /// What a layout depends on besides the size.
 #[derive(Debug, Clone, Copy)]
-pub struct LayoutInput<'a> {
+pub struct ClusterLayoutInput<'a> {
     pub brokers: &'a [BrokerCard],
     /// The broker of the selected column.
     pub selected_broker: Option<BrokerId>,
@@ -210,42 +212,42 @@ pub struct LayoutInput<'a> {
 }
 
 /// The cells beside the matrix, left and right, and the narrowest and widest column, for a width.
-fn column_metrics(width: WidthClass) -> (u16, u16, u16, u16) {
+fn column_metrics(width: WidthBreakpoint) -> (u16, u16, u16, u16) {
     match width {
-        WidthClass::Narrow => (18, 0, 12, 20),
-        WidthClass::Medium => (21, 14, 17, 28),
-        WidthClass::Full => (28, 22, 22, 36),
-        WidthClass::Wide => (38, 24, 24, 44),
+        WidthBreakpoint::Narrow => (18, 0, 12, 20),
+        WidthBreakpoint::Medium => (21, 14, 17, 28),
+        WidthBreakpoint::Full => (28, 22, 22, 36),
+        WidthBreakpoint::Wide => (38, 24, 24, 44),
     }
 }
 
 /// The width class for columns of names: with few brokers there is room for full names.
-fn names_width(width: WidthClass, brokers: usize) -> WidthClass {
-    if width == WidthClass::Full && brokers <= 3 { WidthClass::Wide } else { width }
+fn name_column_breakpoint(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoint {
+    if width == WidthBreakpoint::Full && brokers <= 3 { WidthBreakpoint::Wide } else { width }
 }
 
 impl ClusterLayout {
-    pub fn new(frame: FrameLayout, input: LayoutInput<'_>) -> ClusterLayout {
-        let compact = input.dense || frame.height == HeightClass::Short;
+    pub fn new(frame: ScreenLayout, input: ClusterLayoutInput<'_>) -> ClusterLayout {
+        let compact = input.dense || frame.height == HeightBreakpoint::Short;
         let head_rows = match frame.height {
             _ if compact => 2,
-            HeightClass::Middle | HeightClass::Short => 5,
-            HeightClass::Tall => 6,
+            HeightBreakpoint::Middle | HeightBreakpoint::Short => 5,
+            HeightBreakpoint::Tall => 6,
         };
         let body = frame.body;
-        let heads = Rect { height: head_rows.min(body.height), ..body };
-        let headings = (frame.height != HeightClass::Short).then_some(heads.bottom());
-        let table_y = heads.bottom() + u16::from(headings.is_some());
+        let cards_area = Rect { height: head_rows.min(body.height), ..body };
+        let headings = (frame.height != HeightBreakpoint::Short).then_some(cards_area.bottom());
+        let table_y = cards_area.bottom() + u16::from(headings.is_some());
         let legend_rows = u16::from(input.legend && !input.dense && body.bottom() > table_y + 6);
         let table_end = body.bottom().saturating_sub(legend_rows).max(table_y);
-        let names = names_width(frame.width, input.brokers.len());
+        let names = name_column_breakpoint(frame.width, input.brokers.len());
         let (left, ..) = column_metrics(names);
-        let (_, right, least, widest) = column_metrics(frame.width);
+        let (_, right, narrowest, widest) = column_metrics(frame.width);
         let available = frame.area.width - left - right;
-        let fit = usize::from((available / least).max(1));
+        let fit = usize::from((available / narrowest).max(1));
         let shown = visible_brokers(input, fit);
         let count = shown.len().max(1) as u16;
-        let stride = (available / count).clamp(least, widest);
+        let stride = (available / count).clamp(narrowest, widest);
         let columns = shown
             .iter()
             .zip(0..)
@@ -257,69 +259,69 @@ impl ClusterLayout {
             .collect();
         let matrix_end = frame.area.x + left + count * stride;
         let (bar, gap) = match frame.width {
-            WidthClass::Narrow => (stride - 7, 0),
-            WidthClass::Medium => (stride - 9, 1),
-            WidthClass::Full | WidthClass::Wide => (stride - 11, 1),
+            WidthBreakpoint::Narrow => (stride - 7, 0),
+            WidthBreakpoint::Medium => (stride - 9, 1),
+            WidthBreakpoint::Full | WidthBreakpoint::Wide => (stride - 11, 1),
         };
-        let long_labels = frame.width >= WidthClass::Full;
+        let long_labels = frame.width >= WidthBreakpoint::Full;
         ClusterLayout {
             frame,
-            heads,
+            cards_area,
             headings,
             table: Rect { y: table_y, height: table_end - table_y, ..body },
             legend: (legend_rows > 0).then_some(table_end),
             columns,
             hidden: input.brokers.len() - shown.len(),
-            shape: BarShape { bar, gap, width: stride - 1, long_labels },
+            shape: LogBarLayout { bar, gap, width: stride - 1, long_labels },
             name_cells: match names {
-                WidthClass::Narrow => 10,
-                WidthClass::Medium => 12,
-                WidthClass::Full => 15,
-                WidthClass::Wide => 23,
+                WidthBreakpoint::Narrow => 10,
+                WidthBreakpoint::Medium => 12,
+                WidthBreakpoint::Full => 15,
+                WidthBreakpoint::Wide => 23,
             },
             epoch_end: match names {
-                WidthClass::Narrow | WidthClass::Medium => None,
-                WidthClass::Full => Some(21),
-                WidthClass::Wide => Some(31),
+                WidthBreakpoint::Narrow | WidthBreakpoint::Medium => None,
+                WidthBreakpoint::Full => Some(21),
+                WidthBreakpoint::Wide => Some(31),
             },
             isr: match names {
-                WidthClass::Narrow => 14,
-                WidthClass::Medium => 16,
-                WidthClass::Full => 23,
-                WidthClass::Wide => 33,
+                WidthBreakpoint::Narrow => 14,
+                WidthBreakpoint::Medium => 16,
+                WidthBreakpoint::Full => 23,
+                WidthBreakpoint::Wide => 33,
             },
             high_watermark: match frame.width {
-                WidthClass::Narrow => None,
-                WidthClass::Medium => Some((matrix_end + 9, matrix_end + 10)),
-                WidthClass::Full | WidthClass::Wide => Some((matrix_end + 9, matrix_end + 11)),
+                WidthBreakpoint::Narrow => None,
+                WidthBreakpoint::Medium => Some((matrix_end + 9, matrix_end + 10)),
+                WidthBreakpoint::Full | WidthBreakpoint::Wide => Some((matrix_end + 9, matrix_end + 11)),
             },
         }
     }
 
     /// Width of a column with its gap.
-    pub fn stride(&self) -> u16 {
+    pub fn column_stride(&self) -> u16 {
         self.shape.width + 1
     }
 
     /// Whether brokers have cards, and not just two rows.
     pub fn has_cards(&self) -> bool {
-        self.heads.height >= 5
+        self.cards_area.height >= 5
     }
 
     /// The area of a column's card.
-    pub fn card(&self, column: &BrokerColumn) -> Rect {
-        Rect { x: column.x, y: self.heads.y, width: self.shape.width, height: self.heads.height }
+    pub fn card_area(&self, column: &BrokerColumn) -> Rect {
+        Rect { x: column.x, y: self.cards_area.y, width: self.shape.width, height: self.cards_area.height }
     }
 
     /// The column at a cell of the screen.
     pub fn column_at(&self, x: u16) -> Option<&BrokerColumn> {
-        self.columns.iter().find(|column| (column.x..column.x + self.stride()).contains(&x))
+        self.columns.iter().find(|column| (column.x..column.x + self.column_stride()).contains(&x))
     }
 }
 
 /// The brokers that get a column when not all fit, in the order of their ids: the selected one, dead and slow ones, the
 /// selected row's replicas, then the others.
-fn visible_brokers(input: LayoutInput<'_>, fit: usize) -> Vec<usize> {
+fn visible_brokers(input: ClusterLayoutInput<'_>, fit: usize) -> Vec<usize> {
     let brokers = input.brokers;
     let mut order: Vec<usize> = (0..brokers.len()).collect();
     if brokers.len() > fit {
@@ -344,7 +346,7 @@ fn visible_brokers(input: LayoutInput<'_>, fit: usize) -> Vec<usize> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TableLine {
+pub enum PartitionTableLine {
     /// `Needs attention ─── 7`.
     AttentionHeading,
     /// `Healthy ─── 21`.
@@ -357,39 +359,39 @@ pub enum TableLine {
 
 /// The lines of a table of `height` rows that begins with row `first`. `headed` puts a heading over the first group
 /// too (left out where rows are scarce and the first group needs attention anyway).
-pub fn table_lines(first: usize, total: usize, attention: usize, height: u16, headed: bool) -> Vec<TableLine> {
+pub fn table_lines(first: usize, total: usize, attention: usize, height: u16, headed: bool) -> Vec<PartitionTableLine> {
     let height = usize::from(height);
     let mut lines = Vec::with_capacity(height);
     let mut index = first.min(total);
     if index < attention {
         if headed {
-            lines.push(TableLine::AttentionHeading);
+            lines.push(PartitionTableLine::AttentionHeading);
         }
     } else if index < total {
-        lines.push(TableLine::HealthyHeading);
+        lines.push(PartitionTableLine::HealthyHeading);
     }
     while index < total && lines.len() < height {
         if index == attention && index > first {
-            lines.push(TableLine::HealthyHeading);
+            lines.push(PartitionTableLine::HealthyHeading);
             if lines.len() == height {
                 break;
             }
         }
-        lines.push(TableLine::Row(index));
+        lines.push(PartitionTableLine::Row(index));
         index += 1;
     }
     lines.truncate(height);
     if index < total && height > 3 {
-        let hidden = total - index + usize::from(matches!(lines.last(), Some(TableLine::Row(_))));
+        let hidden = total - index + usize::from(matches!(lines.last(), Some(PartitionTableLine::Row(_))));
         lines.pop();
-        lines.push(TableLine::More(hidden));
+        lines.push(PartitionTableLine::More(hidden));
     }
     lines
 }
 
 /// How a cell of the matrix is laid out, by the width of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BarShape {
+pub struct LogBarLayout {
     /// Cells of the bar.
     pub bar: u16,
     /// A column between glyph and bar.
@@ -407,7 +409,7 @@ mod tests {
 
     #[test]
     fn groups_have_headings_and_what_is_hidden_is_counted() {
-        use TableLine::*;
+        use PartitionTableLine::*;
         assert_eq!(
             table_lines(0, 6, 2, 20, true),
             [AttentionHeading, Row(0), Row(1), HealthyHeading, Row(2), Row(3), Row(4), Row(5)]
@@ -428,9 +430,10 @@ mod tests {
             for attention in 0..=total {
                 for height in 4..20 {
                     let lines = table_lines(0, total, attention, height, true);
-                    let rows = lines.iter().filter(|line| matches!(line, TableLine::Row(_))).count();
-                    let hidden =
-                        lines.iter().find_map(|line| if let TableLine::More(n) = line { Some(*n) } else { None });
+                    let rows = lines.iter().filter(|line| matches!(line, PartitionTableLine::Row(_))).count();
+                    let hidden = lines
+                        .iter()
+                        .find_map(|line| if let PartitionTableLine::More(n) = line { Some(*n) } else { None });
                     assert_eq!(rows + hidden.unwrap_or(0), total, "{total} {attention} {height}: {lines:?}");
                     assert!(lines.len() <= usize::from(height));
                 }
@@ -444,7 +447,8 @@ mod tests {
             for selected in 0..30 {
                 for first in 0..30 {
                     let mut list = ListState::<()> { index: selected, first, ..ListState::default() };
-                    let shows = |first| table_lines(first, 30, 7, height, true).contains(&TableLine::Row(selected));
+                    let shows =
+                        |first| table_lines(first, 30, 7, height, true).contains(&PartitionTableLine::Row(selected));
                     list.scroll_to_selection(30, height.into(), shows);
                     assert!(height < 3 || shows(list.first), "{height} {selected} {first}");
                 }

@@ -9,7 +9,7 @@ use tui_input::Input;
 
 /// How a key moves the selection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ListMove {
+pub enum SelectionMove {
     Up,
     Down,
     Left,
@@ -20,44 +20,44 @@ pub enum ListMove {
     Last,
 }
 
-impl ListMove {
+impl SelectionMove {
     /// The index after the move, in a list of `total` items with `page` items per page.
     pub fn apply(self, from: usize, total: usize, page: usize) -> usize {
         let last = total.saturating_sub(1);
         let to = match self {
-            ListMove::Up | ListMove::Left => from.saturating_sub(1),
-            ListMove::Down | ListMove::Right => from + 1,
-            ListMove::PageUp => from.saturating_sub(page),
-            ListMove::PageDown => from + page,
-            ListMove::First => 0,
-            ListMove::Last => last,
+            SelectionMove::Up | SelectionMove::Left => from.saturating_sub(1),
+            SelectionMove::Down | SelectionMove::Right => from + 1,
+            SelectionMove::PageUp => from.saturating_sub(page),
+            SelectionMove::PageDown => from + page,
+            SelectionMove::First => 0,
+            SelectionMove::Last => last,
         };
         to.min(last)
     }
 
     /// The move of a key in a text, or in a list without a text field.
-    pub fn in_text(code: KeyCode) -> Option<ListMove> {
+    pub fn from_pager_key(code: KeyCode) -> Option<SelectionMove> {
         match code {
-            KeyCode::Home => Some(ListMove::First),
-            KeyCode::End => Some(ListMove::Last),
-            code => ListMove::in_dialog(code),
+            KeyCode::Home => Some(SelectionMove::First),
+            KeyCode::End => Some(SelectionMove::Last),
+            code => SelectionMove::from_dialog_key(code),
         }
     }
 
     /// The move of a key in a dialog, where letters are text.
-    pub fn in_dialog(code: KeyCode) -> Option<ListMove> {
+    pub fn from_dialog_key(code: KeyCode) -> Option<SelectionMove> {
         Some(match code {
-            KeyCode::Up => ListMove::Up,
-            KeyCode::Down => ListMove::Down,
-            KeyCode::PageUp => ListMove::PageUp,
-            KeyCode::PageDown => ListMove::PageDown,
+            KeyCode::Up => SelectionMove::Up,
+            KeyCode::Down => SelectionMove::Down,
+            KeyCode::PageUp => SelectionMove::PageUp,
+            KeyCode::PageDown => SelectionMove::PageDown,
             _ => return None,
         })
     }
 }
 
 /// The first of `rows` visible rows, as close to `first` as possible, so that the one at `index` is visible.
-pub fn first_visible(first: usize, index: usize, rows: usize) -> usize {
+pub fn scroll_offset_for(first: usize, index: usize, rows: usize) -> usize {
     first.min(index).max((index + 1).saturating_sub(rows))
 }
 
@@ -73,11 +73,11 @@ pub struct VisibleRange {
 /// The visible items of `total` in `rows` rows: `index` is among them, and the first is as close to `first` as
 /// possible. If more follow, the last row counts them.
 pub fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> VisibleRange {
-    let from = first_visible(first, index, rows);
+    let from = scroll_offset_for(first, index, rows);
     if from + rows >= total || rows < 2 {
         return VisibleRange { first: from, count: total.saturating_sub(from).min(rows), below: 0 };
     }
-    let (from, count) = (first_visible(first, index, rows - 1), rows - 1);
+    let (from, count) = (scroll_offset_for(first, index, rows - 1), rows - 1);
     match total - from - count {
         // A single item that follows gets the row that would count it.
         0 | 1 => VisibleRange { first: total - rows, count: rows, below: 0 },
@@ -134,7 +134,7 @@ impl<K: PartialEq> ListState<K> {
     /// Moves the selection in a list of `total` items, where a page is `page` of them.
     pub fn move_selection(
         &mut self,
-        to: ListMove,
+        to: SelectionMove,
         total: usize,
         page: usize,
         item_at: impl FnOnce(usize) -> Option<K>,
@@ -146,8 +146,8 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Moves the selection in a list whose items are all known.
-    pub fn move_among(&mut self, to: ListMove, mut items: Vec<K>, page: usize) {
-        self.index = self.index_among(&items);
+    pub fn move_within(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
+        self.index = self.selected_index_in(&items);
         self.move_selection(to, items.len(), page, |index| Some(items.swap_remove(index)));
     }
 
@@ -182,7 +182,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// The index of the selected item among all items; 0 if there is none.
-    pub fn index_among<'a>(&self, items: impl IntoIterator<Item = &'a K>) -> usize
+    pub fn selected_index_in<'a>(&self, items: impl IntoIterator<Item = &'a K>) -> usize
     where
         K: 'a,
     {
@@ -194,7 +194,7 @@ impl<K: PartialEq> ListState<K> {
     pub fn scroll_to_selection(&mut self, total: usize, rows: usize, shows: impl Fn(usize) -> bool) {
         let last = total.saturating_sub(1);
         let index = self.index.min(last);
-        self.first = first_visible(self.first.min(last), index, rows);
+        self.first = scroll_offset_for(self.first.min(last), index, rows);
         while self.first < index && !shows(self.first) {
             self.first += 1;
         }
@@ -206,13 +206,13 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Applies a filter.
-    pub fn filter_by(&mut self, text: &str) {
+    pub fn set_filter(&mut self, text: &str) {
         self.filter = text.trim().to_owned();
         (self.first, self.index) = (0, 0);
     }
 
     /// Begins to type the filter.
-    pub fn open_filter(&mut self) {
+    pub fn start_filter_input(&mut self) {
         self.filter_input = Some(Input::new(self.filter.clone()));
     }
 
@@ -280,7 +280,7 @@ mod tests {
     fn a_selection_beyond_the_window_gets_its_item_from_the_next_view() {
         let rows = "abcdefghij";
         let mut list = list_at(rows, 'a');
-        list.move_selection(ListMove::Last, 10, 3, items_in(rows, 0..4));
+        list.move_selection(SelectionMove::Last, 10, 3, items_in(rows, 0..4));
         assert_eq!((list.selected, list.index, list.is_item_pending), (Some('a'), 9, true));
         // The view still has the index of the old one, not of the new selection.
         assert!(list.sync_selection(10, Some(0), items_in(rows, 6..10)));
@@ -299,15 +299,21 @@ mod tests {
 
     #[test]
     fn keys_of_movement_stay_within_the_list() {
-        let keys =
-            [ListMove::Up, ListMove::Down, ListMove::PageUp, ListMove::PageDown, ListMove::First, ListMove::Last];
+        let keys = [
+            SelectionMove::Up,
+            SelectionMove::Down,
+            SelectionMove::PageUp,
+            SelectionMove::PageDown,
+            SelectionMove::First,
+            SelectionMove::Last,
+        ];
         let from = |index: usize| keys.map(|to| to.apply(index, 10, 4));
         assert_eq!(from(0), [0, 1, 0, 4, 0, 9]);
         assert_eq!(from(5), [4, 6, 1, 9, 0, 9]);
         assert_eq!(from(9), [8, 9, 5, 9, 0, 9]);
         assert_eq!(keys.map(|to| to.apply(3, 0, 4)), [0; 6], "an empty list");
         let mut list = list_at("abcd", 'b');
-        list.move_among(ListMove::Down, "dcba".chars().collect(), 10);
+        list.move_within(SelectionMove::Down, "dcba".chars().collect(), 10);
         assert_eq!(list.selected, Some('a'), "from where it stands now");
     }
 
@@ -359,13 +365,13 @@ mod tests {
     fn a_filter_is_in_force_while_it_is_typed_and_escape_shows_all() {
         let mut list = list_at("abcdef", 'e');
         assert!(!list.on_key(&KeyCode::Char('x').into()), "nothing is typed");
-        list.open_filter();
+        list.start_filter_input();
         list.on_paste("  or\nders");
         assert!(list.on_key(&KeyCode::Char('d').into()));
         assert_eq!((list.active_filter(), &*list.filter, list.index), ("  ord", "", 0));
         assert!(list.on_key(&KeyCode::Enter.into()) && list.filter_input.is_none());
         assert_eq!(list.active_filter(), "ord");
-        list.open_filter();
+        list.start_filter_input();
         assert!(list.on_key(&KeyCode::Esc.into()));
         assert_eq!((list.active_filter(), list.is_index_pending), ("", true));
     }

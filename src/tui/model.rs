@@ -2,12 +2,12 @@
 //!
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
-use super::layout::{FrameLayout, TableLine, TimelineShare, table_lines};
-use super::msg::CommandForecast;
-use super::overlays::Overlay;
+use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, table_lines};
+use super::msg::CommandPreview;
+use super::overlays::Dialog;
 use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
-use super::screens::query::{self, QueryScreen};
+use super::screens::query::{self, SqlScreen};
 use super::screens::records::{self, RecordsScreen};
 use super::screens::{ScreenSpec, cluster, learn};
 use super::theme::{ColorDepth, Theme};
@@ -49,27 +49,27 @@ pub struct Model {
     pub quorum: screens::quorum::QuorumScreen,
     pub wire: screens::wire::WireScreen,
     /// The records of a topic, on the Topics screen, if they are open.
-    pub messages: Option<RecordsScreen>,
+    pub records: Option<RecordsScreen>,
     /// The SQL editor, which replaces them, if it is open.
-    pub query: Option<QueryScreen>,
+    pub query: Option<SqlScreen>,
     pub faults: screens::faults::FaultsScreen,
     pub pipelines: screens::pipelines::PipelinesScreen,
     pub learn: learn::LearnScreen,
     pub access: screens::access::AccessScreen,
     /// Dialogs, the top one last.
-    pub overlays: Vec<Overlay>,
+    pub overlays: Vec<Dialog>,
     /// Short messages, the newest last.
     pub toasts: Vec<Toast>,
     /// The lines that were run, the newest last, without duplicates.
     pub history: Vec<String>,
     /// The effect that the hint row shows.
-    pub pending_confirm: Option<PendingConfirm>,
+    pub pending_confirm: Option<PendingKeyConfirm>,
     /// The change whose effect was requested: it runs at once if it is harmless, else the effect is shown first.
     pub pending_change: Option<String>,
     /// The newest event that was checked for messages.
     pub last_event: Option<u64>,
     /// The time in the recording that is shown; `None`: the present.
-    pub past: Option<PastPosition>,
+    pub past: Option<PlaybackPosition>,
     /// The marked times, in cluster time.
     pub marks: Vec<u64>,
     /// The times from which a simulated cluster was rewound to an event, the latest first.
@@ -79,16 +79,16 @@ pub struct Model {
     /// Whether an audience sees each key and its meaning.
     pub is_presenting: bool,
     /// The key that is shown.
-    pub echo: Option<KeyEcho>,
+    pub pressed_key: Option<PressedKeyLabel>,
     /// When and where the mouse was pressed last, for the double click.
     pub last_click: Option<(u64, u16, u16)>,
     /// The time axis when the mouse was pressed on it: a drag refers to it although the timeline moves.
-    pub dragged: Option<TimeAxis>,
+    pub drag_axis: Option<TimeAxis>,
 }
 
 /// A time in the recording of a live cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PastPosition {
+pub struct PlaybackPosition {
     /// The moment, in cluster time.
     pub at_ms: u64,
     /// The end of the timeline, in cluster time: it does not move while the user looks around.
@@ -99,7 +99,7 @@ pub struct PastPosition {
 
 /// A pressed key, as an audience sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct KeyEcho {
+pub struct PressedKeyLabel {
     /// How it is written.
     pub keys: &'static str,
     /// What it means.
@@ -110,9 +110,9 @@ pub struct KeyEcho {
 
 /// A command whose effect the hint row shows: it runs if its key is pressed again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PendingConfirm {
+pub struct PendingKeyConfirm {
     /// The line and its effect.
-    pub forecast: CommandForecast,
+    pub forecast: CommandPreview,
     /// Since when it is shown, in real time.
     pub since_ms: u64,
     /// The simulated cluster was rewound: the line starts a new history.
@@ -126,22 +126,22 @@ impl Model {
     }
 
     /// The frame, or `None` where the terminal is too small.
-    pub fn frame(&self) -> Option<FrameLayout> {
-        self.frame_for(self.area, &self.view)
+    pub fn layout(&self) -> Option<ScreenLayout> {
+        self.layout_for(self.area, &self.view)
     }
 
     /// The frame for a view. A ledger has a row even at 80 × 24, but not in a lesson, which needs the rows for its text.
-    pub(crate) fn frame_for(&self, area: Rect, view: &ClusterView) -> Option<FrameLayout> {
-        let frame = FrameLayout::new(area, self.timeline_share())?;
+    pub(crate) fn layout_for(&self, area: Rect, view: &ClusterView) -> Option<ScreenLayout> {
+        let frame = ScreenLayout::new(area, self.timeline_height())?;
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
         let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
-        Some(if has_row { frame.with_ledger() } else { frame })
+        Some(if has_row { frame.with_ledger_row() } else { frame })
     }
 
     /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
     pub fn spec(&self) -> &'static ScreenSpec {
-        match (&self.query, self.shown_messages()) {
+        match (&self.query, self.shown_records()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(_)) => &records::SPEC,
             _ => self.screen.spec(),
@@ -157,23 +157,27 @@ impl Model {
     }
 
     /// The frame of [`Model::displayed_screen`].
-    pub(crate) fn displayed_frame(&self) -> Option<FrameLayout> {
-        let frame = self.frame()?;
+    pub(crate) fn displayed_layout(&self) -> Option<ScreenLayout> {
+        let frame = self.layout()?;
         match &self.view.lesson {
             // As wide as the terminal; the height depends on the text.
-            Some(_) if self.screen == Screen::Learn && self.is_presenting => Some(FrameLayout::within(self.area)),
-            Some(lesson) if self.screen == Screen::Learn => Some(learn::stage_frame(frame, lesson.lesson.scenes.len())),
+            Some(_) if self.screen == Screen::Learn && self.is_presenting => {
+                Some(ScreenLayout::for_lesson_pane(self.area))
+            }
+            Some(lesson) if self.screen == Screen::Learn => {
+                Some(learn::cluster_pane_layout(frame, lesson.lesson.scenes.len()))
+            }
             _ => Some(frame),
         }
     }
 
     /// The rows that the screen leaves for the timeline.
-    pub(crate) fn timeline_share(&self) -> TimelineShare {
-        if self.cluster.dense { TimelineShare::Least } else { self.screen.spec().share }
+    pub(crate) fn timeline_height(&self) -> TimelineHeight {
+        if self.cluster.dense { TimelineHeight::Least } else { self.screen.spec().timeline_height }
     }
 
     /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of the usual length.
-    fn window_ms(&self) -> u64 {
+    fn timeline_span_ms(&self) -> u64 {
         const OF_LESSONS_MS: [u64; 3] = [6_000, 12_000, 30_000];
         let is_usual = self.cluster.window_ms == WINDOW_MS && self.view.host.world.is_some();
         let fitting = OF_LESSONS_MS.into_iter().find(|window| *window >= self.view.at_ms);
@@ -189,19 +193,19 @@ impl Model {
             row_count: usize::from(self.area.height.max(16)),
             filter: list.active_filter().to_owned(),
             sort: self.cluster.sort,
-            opened: Some(self.cluster.opened.clone()),
+            opened: Some(self.cluster.expanded_topics.clone()),
             selected: list.selected.clone(),
             explain: self.overlays.iter().rev().find_map(|overlay| match overlay {
-                Overlay::Explain(about, _) => Some(about.clone()),
+                Dialog::Explain(about, _) => Some(about.clone()),
                 _ => None,
             }),
             at_ms: self.past.map(|past| past.at_ms),
             end_ms: self.past.map(|past| past.end_ms),
-            window_ms: self.window_ms(),
+            window_ms: self.timeline_span_ms(),
             strip_samples: usize::from(self.area.width.clamp(60, 240)),
             spark_samples: 32,
             placement: self.overlays.iter().rev().find_map(|overlay| match overlay {
-                Overlay::Form(form) => form.placement(),
+                Dialog::Form(form) => form.placement_request(),
                 _ => None,
             }),
             ..ViewRequest::default()
@@ -212,16 +216,16 @@ impl Model {
 
     /// How many records the open tail may deliver now.
     pub fn tail_capacity(&self) -> usize {
-        let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Overlay::Tail(_)));
+        let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Dialog::Tail(_)));
         if let Some(query) = self.query.as_ref().filter(|_| !has_dialog) {
             return query.samples_needed();
         }
-        self.messages.as_ref().filter(|_| !has_dialog).map_or(500, RecordsScreen::capacity)
+        self.records.as_ref().filter(|_| !has_dialog).map_or(500, RecordsScreen::remaining_capacity)
     }
 
     /// The records, if they are on the screen.
-    pub(crate) fn shown_messages(&self) -> Option<&RecordsScreen> {
-        self.messages.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
+    pub(crate) fn shown_records(&self) -> Option<&RecordsScreen> {
+        self.records.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
     }
 
     /// The selected partition's row, if it is in the window.
@@ -242,7 +246,7 @@ impl Model {
     /// down, the headline also explains the under-replicated partitions.
     pub(crate) fn explain_subject(&self) -> ExplainSubject {
         use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
-        let is_down = self.view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_none());
+        let is_down = self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
         let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
         let chosen = self.selected_row().filter(|_| has_chosen);
@@ -252,7 +256,7 @@ impl Model {
             {
                 ExplainSubject::Partition(row.name.clone())
             }
-            _ => match headline::cluster_headline(&self.view).about {
+            _ => match headline::cluster_headline(&self.view).subject {
                 ExplainSubject::Headline => self.selected_subject().unwrap_or(ExplainSubject::Headline),
                 about => about,
             },
@@ -280,12 +284,12 @@ impl Model {
 
     /// Moves the window so that the selection is visible.
     pub(crate) fn keep_selection_in_view(&mut self) {
-        let Some(frame) = self.frame() else { return };
+        let Some(frame) = self.layout() else { return };
         let view = Arc::clone(&self.view);
         let layout = cluster::layout(self, &view, frame);
         let (total, attention) = (view.rows.total, view.rows.attention_total);
         let (height, is_headed) = (layout.table.height, cluster::has_first_heading(&layout));
-        let selected = TableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
+        let selected = PartitionTableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
         self.cluster.list.scroll_to_selection(total, height.into(), |first| {
             table_lines(first, total, attention, height, is_headed).contains(&selected)
         });

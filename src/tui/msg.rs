@@ -2,10 +2,10 @@
 
 use crate::input::{KeyEvent, MouseEvent};
 use crate::screens::Screen;
-use kafkarium_command::{CommandDoc, Completion, ProduceDraft, Reply};
+use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_observer::view::{
-    ClusterView, CommandReply, LessonAction, NewPassword, PredictedEffect, ReadRequest, RequestPreview, SqlState,
-    TailBatch, TailStart, TopicSummary,
+    ClusterView, CommandReply, DeletionPreview, LessonAction, NewPassword, PredictedEffect, SqlQueryState, TailBatch,
+    TailStart, TopicReadRequest, TopicSummary,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,13 +28,13 @@ pub enum Msg {
     /// The reply to a command.
     Reply(CommandReply),
     /// The response to [`Cmd::RequestForecast`].
-    Forecast(CommandForecast),
+    Forecast(CommandPreview),
     /// The response to [`Cmd::Complete`].
     Completion {
         /// The line of the request.
         line: String,
         /// The possible values for its end.
-        completion: Completion,
+        completion: LineCompletion,
     },
     /// The console shows another cluster, which has these commands.
     ClusterSwitched(Arc<[CommandDoc]>),
@@ -43,7 +43,7 @@ pub enum Msg {
     /// Records of the open tail.
     Tail(TailBatch),
     /// The state of [`Cmd::RunSql`].
-    Sql(SqlState),
+    Sql(SqlQueryState),
     /// The line of a [`Cmd::Query`] and its response.
     QueryReply(String, Reply),
     /// The response to [`Cmd::ListQueries`].
@@ -64,14 +64,14 @@ pub(crate) const TOPICS_MAX: usize = 200;
 
 /// The effect of a line, and how to undo it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandForecast {
+pub struct CommandPreview {
     /// The line of the request.
     pub line: String,
-    pub consequence: Option<PredictedEffect>,
+    pub effect: Option<PredictedEffect>,
     /// The line that undoes it.
     pub undo: Option<String>,
     /// The request that an attached cluster would get.
-    pub preview: Option<RequestPreview>,
+    pub preview: Option<DeletionPreview>,
 }
 
 /// Every request of the console to the loop. It is data, so that a test can check the effect of a key.
@@ -85,7 +85,7 @@ pub enum Cmd {
     /// Send a line of the command language to the cluster.
     Submit(String),
     /// Send records by hand.
-    Produce(ProduceDraft),
+    Produce(ProduceFormInput),
     /// Request the effect of this line.
     RequestForecast(String),
     /// Request the possible values for the end of this line.
@@ -95,7 +95,7 @@ pub enum Cmd {
     /// Read a topic in a dialog.
     OpenTail(String, TailStart),
     /// Read records for the messages screen.
-    Read(ReadRequest),
+    Read(TopicReadRequest),
     /// Run an SQL query continuously; `None`: stop it.
     RunSql(Option<String>),
     /// Send a query for a screen: a line of the command language that changes nothing.
@@ -128,7 +128,7 @@ pub enum Cmd {
     SaveRecording(PathBuf),
     /// Write the latest commands to a file as a lesson.
     SaveLesson {
-        /// The demo's name: its file is `NAME.md`.
+        /// The lesson's name: its file is `NAME.md`.
         name: String,
         /// Whether an existing file is overwritten.
         overwrite: bool,
@@ -146,31 +146,31 @@ pub enum Cmd {
 
 /// The result of a key in a dialog.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct DialogOutcome {
+pub struct DialogResponse {
     /// The dialog closes.
     pub close: bool,
     /// Its requests.
     pub cmds: Vec<Cmd>,
 }
 
-impl DialogOutcome {
+impl DialogResponse {
     /// The dialog stays and requests nothing.
-    pub fn stay() -> DialogOutcome {
-        DialogOutcome::default()
+    pub fn stay() -> DialogResponse {
+        DialogResponse::default()
     }
 
     /// The dialog closes.
-    pub fn close() -> DialogOutcome {
-        DialogOutcome { close: true, cmds: Vec::new() }
+    pub fn close() -> DialogResponse {
+        DialogResponse { close: true, cmds: Vec::new() }
     }
 
     /// The dialog stays and requests something.
-    pub(crate) fn stay_with(cmd: Cmd) -> DialogOutcome {
-        DialogOutcome { close: false, cmds: vec![cmd] }
+    pub(crate) fn stay_with(cmd: Cmd) -> DialogResponse {
+        DialogResponse { close: false, cmds: vec![cmd] }
     }
 
     /// The dialog closes and requests something.
-    pub(crate) fn close_with(cmd: Cmd) -> DialogOutcome {
-        DialogOutcome { close: true, cmds: vec![cmd] }
+    pub(crate) fn close_with(cmd: Cmd) -> DialogResponse {
+        DialogResponse { close: true, cmds: vec![cmd] }
     }
 }

@@ -72,7 +72,7 @@ fn format_scaled(value: u64, units: [&str; 4]) -> String {
 }
 
 /// A time span: `0 ms`, `312 ms`, `2.1 s`, `4 m 12 s`, `3 h 5 m`.
-pub(crate) fn format_span(ms: u64) -> String {
+pub(crate) fn format_duration(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),
         1_000..60_000 => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
@@ -82,19 +82,19 @@ pub(crate) fn format_span(ms: u64) -> String {
 }
 
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
-pub(crate) fn format_long_span(ms: u64) -> String {
+pub(crate) fn format_long_duration(ms: u64) -> String {
     const DAY_MS: u64 = 86_400_000;
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {
         format!("{} d", ms / DAY_MS)
     } else if ms >= 3_600_000 && ms.is_multiple_of(3_600_000) {
         format!("{} h", ms / 3_600_000)
     } else {
-        format_span(ms)
+        format_duration(ms)
     }
 }
 
 /// A round span, for windows and ticks: `10 s`, `60 s`, `2.5 s`, `5 min`.
-pub(crate) fn format_round_span(ms: u64) -> String {
+pub(crate) fn format_round_duration(ms: u64) -> String {
     match ms {
         120_000.. if ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
         _ if ms.is_multiple_of(1_000) => format!("{} s", ms / 1_000),
@@ -103,7 +103,7 @@ pub(crate) fn format_round_span(ms: u64) -> String {
 }
 
 /// A time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
-pub(crate) fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
+pub(crate) fn format_time_of_day(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
     let local = (wall_ms + i64::from(utc_offset_s) * 1_000).rem_euclid(86_400_000);
     let (seconds, ms) = (local / 1_000, local % 1_000);
     let mut text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -115,7 +115,7 @@ pub(crate) fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> 
 }
 
 /// `1 partition`, `3 partitions`.
-pub(crate) fn plural(count: u64, one: &str) -> String {
+pub(crate) fn pluralize(count: u64, one: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("{} {one}s", self::format_count(count)) }
 }
 
@@ -130,7 +130,7 @@ pub(crate) fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> St
     }
     // The past may show a later time.
     let signed = |time_ms: u64| i64::try_from(time_ms).unwrap_or(i64::MAX);
-    format_clock(view.wall_ms + (signed(at_ms) - signed(view.at_ms)), view.utc_offset_s, decimals)
+    format_time_of_day(view.wall_ms + (signed(at_ms) - signed(view.at_ms)), view.utc_offset_s, decimals)
 }
 
 /// The time of an event, or the two observations from outside between which it happened.
@@ -167,15 +167,15 @@ mod tests {
         );
         assert_eq!(format_bytes_narrow(900_000), "0.9M");
         assert_eq!(
-            (format_span(312), format_span(2_100), format_span(252_000)),
+            (format_duration(312), format_duration(2_100), format_duration(252_000)),
             ("312 ms".into(), "2.1 s".into(), "4 m 12 s".into())
         );
     }
 
     #[test]
     fn the_clock_wraps_at_midnight() {
-        assert_eq!(format_clock(43_471_520, 0, 3), "12:04:31.520");
-        assert_eq!(format_clock(-1, 0, 1), "23:59:59.9");
-        assert_eq!(format_clock(0, 3_600, 0), "01:00:00");
+        assert_eq!(format_time_of_day(43_471_520, 0, 3), "12:04:31.520");
+        assert_eq!(format_time_of_day(-1, 0, 1), "23:59:59.9");
+        assert_eq!(format_time_of_day(0, 3_600, 0), "01:00:00");
     }
 }

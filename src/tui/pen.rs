@@ -6,7 +6,7 @@
 
 use super::glyphs::{ENTER, SELECTED};
 use super::numbers::format_count;
-use super::theme::{Background, ColorRole, Theme};
+use super::theme::{BackgroundRole, ColorRole, Theme};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -38,29 +38,29 @@ pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
 
 /// `text` in at most `cells` cells, cut in the middle with `…`.
 pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
-    truncate_to(text, cells, cells.saturating_sub(1) / 3)
+    truncate_keeping_tail(text, cells, cells.saturating_sub(1) / 3)
 }
 
 /// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
-pub(crate) fn truncate_name(name: &str, cells: u16) -> Cow<'_, str> {
-    truncate_to(name, cells, cells.saturating_sub(1) * 2 / 3)
+pub(crate) fn truncate_partition_name(name: &str, cells: u16) -> Cow<'_, str> {
+    truncate_keeping_tail(name, cells, cells.saturating_sub(1) * 2 / 3)
 }
 
 /// Keeps the last `tail_cells` cells, and as much of the beginning as fits.
-fn truncate_to(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
+fn truncate_keeping_tail(text: &str, cells: u16, tail_cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return Cow::Borrowed(text);
     }
     if cells < 4 {
         return Cow::Owned(text.chars().take(cells as usize).collect());
     }
-    let tail = &text[text.len() - bytes_within(text.chars().rev(), tail_cells)..];
-    let head = &text[..bytes_within(text.chars(), cells - 1 - width(tail))];
+    let tail = &text[text.len() - fitting_byte_len(text.chars().rev(), tail_cells)..];
+    let head = &text[..fitting_byte_len(text.chars(), cells - 1 - width(tail))];
     Cow::Owned(format!("{head}…{tail}"))
 }
 
 /// The length of the first characters that fit into some cells, in bytes.
-fn bytes_within(characters: impl Iterator<Item = char>, cells: u16) -> usize {
+fn fitting_byte_len(characters: impl Iterator<Item = char>, cells: u16) -> usize {
     let mut used = 0;
     let fits = |one: &char| {
         used += one.width().unwrap_or(0);
@@ -142,13 +142,13 @@ impl Theme {
 
 impl Pen<'_> {
     /// The text for this terminal: ASCII has no character for the key ↵.
-    fn for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
+    fn ascii_fallback<'t>(&self, text: &'t str) -> Cow<'t, str> {
         if self.theme.ascii && text.contains(ENTER) { text.replace(ENTER, "Enter").into() } else { text.into() }
     }
 
     /// The width of a text on this terminal, in cells.
     pub fn width(&self, text: &str) -> u16 {
-        width(&self.for_terminal(text))
+        width(&self.ascii_fallback(text))
     }
 
     fn styled_width(&self, pieces: &[StyledText<'_>]) -> u16 {
@@ -161,7 +161,7 @@ impl Pen<'_> {
         if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
             return x;
         }
-        self.buffer.set_stringn(x, y, self.for_terminal(text), cells as usize, style).0
+        self.buffer.set_stringn(x, y, self.ascii_fallback(text), cells as usize, style).0
     }
 
     /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
@@ -193,7 +193,7 @@ impl Pen<'_> {
     }
 
     /// `… 14 more`: the last row of a list that continues below. Nothing if it does not.
-    pub(crate) fn more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
+    pub(crate) fn draw_more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
         if below > 0 {
             let text = format!("… {} more", format_count(below as u64));
             self.text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
@@ -201,7 +201,7 @@ impl Pen<'_> {
     }
 
     /// Writes pieces in the middle of an area's width.
-    pub(crate) fn centred(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
+    pub(crate) fn text_centered(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
         let cells = styled_width(pieces).min(area.width);
         self.styled_text(area.x + (area.width - cells) / 2, y, cells, pieces);
     }
@@ -223,13 +223,13 @@ impl Pen<'_> {
     }
 
     /// Highlights row `y` of a list, with the mark of the selection in column `x`.
-    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, ground: Background) {
-        self.set_background(Rect { y, height: 1, ..list }, ground);
+    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, background: BackgroundRole) {
+        self.set_background(Rect { y, height: 1, ..list }, background);
         self.text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
 
     /// Repeats a glyph over `cells` cells.
-    pub fn repeat(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
+    pub fn repeat_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
             self.text(column, y, 1, glyph, style);
@@ -238,14 +238,14 @@ impl Pen<'_> {
     }
 
     /// Sets the background of an area, and keeps its text.
-    pub(crate) fn set_background(&mut self, area: Rect, ground: Background) {
-        let style = self.theme.bg(ground);
+    pub(crate) fn set_background(&mut self, area: Rect, background: BackgroundRole) {
+        let style = self.theme.bg(background);
         self.buffer.set_style(area.intersection(self.buffer.area), style);
     }
 
     /// Empties an area and sets its background. Under a dialog no old attribute stays visible.
-    pub fn clear(&mut self, area: Rect, ground: Background) {
-        let style = self.theme.bg(ground).patch(self.theme.fg(ColorRole::Text));
+    pub fn clear(&mut self, area: Rect, background: BackgroundRole) {
+        let style = self.theme.bg(background).patch(self.theme.fg(ColorRole::Text));
         for row in area.intersection(self.buffer.area).rows() {
             for position in row.positions() {
                 let cell = &mut self.buffer[position];
@@ -277,7 +277,7 @@ impl Pen<'_> {
         let (right, bottom) = (area.right() - 1, area.bottom() - 1);
         let (horizontal, vertical) = if dashed { ("╌", "╎") } else { ("─", "│") };
         for y in [area.y, bottom] {
-            self.repeat(area.x + 1, y, area.width - 2, horizontal, border);
+            self.repeat_glyph(area.x + 1, y, area.width - 2, horizontal, border);
         }
         for y in area.y + 1..bottom {
             self.text(area.x, y, 1, vertical, border);
@@ -333,7 +333,7 @@ impl Pen<'_> {
         }
         let details_at = self.styled_text_right(from, end, y, details);
         let until = if details_at < end { details_at.saturating_sub(1) } else { end };
-        self.repeat(from, y, until.saturating_sub(from), "─", style);
+        self.repeat_glyph(from, y, until.saturating_sub(from), "─", style);
     }
 }
 
@@ -352,8 +352,8 @@ mod tests {
         assert_eq!(truncate_middle("orders-0", 8), "orders-0");
         assert_eq!(truncate_middle("orders-0", 2), "or");
         assert!(width(&truncate_middle("données-客户-17", 9)) <= 9);
-        assert_eq!(truncate_name("shop-streams-texts-0", 10), "sho…exts-0");
-        assert_eq!(width(&truncate_name("客户客户客户客户", 9)), 9);
+        assert_eq!(truncate_partition_name("shop-streams-texts-0", 10), "sho…exts-0");
+        assert_eq!(width(&truncate_partition_name("客户客户客户客户", 9)), 9);
     }
 
     #[test]

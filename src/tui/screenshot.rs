@@ -231,7 +231,7 @@ fn escape_xml(text: &str) -> String {
 
 /// Symbols that are drawn as shapes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Shape {
+enum SvgShape {
     /// A block from the bottom, in eighths of the cell.
     Block(u32),
     /// Lines from the middle to left, right, top, bottom.
@@ -248,53 +248,53 @@ enum Shape {
     Blank,
 }
 
-fn shape_of_symbol(symbol: &str) -> Option<Shape> {
+fn shape_of_symbol(symbol: &str) -> Option<SvgShape> {
     Some(match symbol {
-        " " => Shape::Blank,
-        "▁" => Shape::Block(1),
-        "▂" => Shape::Block(2),
-        "▃" => Shape::Block(3),
-        "▄" => Shape::Block(4),
-        "▅" => Shape::Block(5),
-        "▆" => Shape::Block(6),
-        "▇" => Shape::Block(7),
-        "─" => Shape::Lines(true, true, false, false),
-        "│" => Shape::Lines(false, false, true, true),
-        "╌" => Shape::Dashes(true),
-        "╎" => Shape::Dashes(false),
-        "╭" => Shape::Lines(false, true, false, true),
-        "╮" => Shape::Lines(true, false, false, true),
-        "╰" => Shape::Lines(false, true, true, false),
-        "╯" => Shape::Lines(true, false, true, false),
-        "┃" => Shape::Thick,
-        "▍" => Shape::Edge,
-        "╱" => Shape::Slash,
+        " " => SvgShape::Blank,
+        "▁" => SvgShape::Block(1),
+        "▂" => SvgShape::Block(2),
+        "▃" => SvgShape::Block(3),
+        "▄" => SvgShape::Block(4),
+        "▅" => SvgShape::Block(5),
+        "▆" => SvgShape::Block(6),
+        "▇" => SvgShape::Block(7),
+        "─" => SvgShape::Lines(true, true, false, false),
+        "│" => SvgShape::Lines(false, false, true, true),
+        "╌" => SvgShape::Dashes(true),
+        "╎" => SvgShape::Dashes(false),
+        "╭" => SvgShape::Lines(false, true, false, true),
+        "╮" => SvgShape::Lines(true, false, false, true),
+        "╰" => SvgShape::Lines(false, true, true, false),
+        "╯" => SvgShape::Lines(true, false, true, false),
+        "┃" => SvgShape::Thick,
+        "▍" => SvgShape::Edge,
+        "╱" => SvgShape::Slash,
         _ => return None,
     })
 }
 
-fn draw_shape(out: &mut String, shape: Shape, x: u32, y: u32, run: u32, color: &str) {
+fn draw_shape(out: &mut String, shape: SvgShape, x: u32, y: u32, run: u32, color: &str) {
     let (wide, high) = (run * CELL_SIZE.0, CELL_SIZE.1);
     let mut rect = |x: u32, y: u32, wide: u32, high: u32| {
         let _ = writeln!(out, "<rect x=\"{x}\" y=\"{y}\" width=\"{wide}\" height=\"{high}\" fill=\"{color}\"/>");
     };
     match shape {
-        Shape::Blank => {}
-        Shape::Block(eighths) => {
+        SvgShape::Blank => {}
+        SvgShape::Block(eighths) => {
             let tall = (high * eighths + 4) / 8;
             rect(x, y + high - tall, wide, tall);
         }
-        Shape::Dashes(true) => {
+        SvgShape::Dashes(true) => {
             rect(x + 1, y + high / 2, 3, 1);
             rect(x + 6, y + high / 2, 3, 1);
         }
-        Shape::Dashes(false) => {
+        SvgShape::Dashes(false) => {
             rect(x + CELL_SIZE.0 / 2, y + 2, 1, 6);
             rect(x + CELL_SIZE.0 / 2, y + 11, 1, 6);
         }
-        Shape::Thick => rect(x + 3, y, 3, high),
-        Shape::Edge => rect(x, y, 3, high),
-        Shape::Slash => {
+        SvgShape::Thick => rect(x + 3, y, 3, high),
+        SvgShape::Edge => rect(x, y, 3, high),
+        SvgShape::Slash => {
             let _ = writeln!(
                 out,
                 "<path d=\"M{x} {} L{} {y}\" stroke=\"{color}\" stroke-width=\"1\"/>",
@@ -302,7 +302,7 @@ fn draw_shape(out: &mut String, shape: Shape, x: u32, y: u32, run: u32, color: &
                 x + wide
             );
         }
-        Shape::Lines(left, right, top, bottom) => {
+        SvgShape::Lines(left, right, top, bottom) => {
             let (middle_x, middle_y) = (x + CELL_SIZE.0 / 2, y + high / 2);
             if left && right {
                 rect(x, middle_y, wide, 1);

@@ -58,7 +58,7 @@ impl ColorRole {
 
 /// A surface to draw on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Background {
+pub enum BackgroundRole {
     /// The background of everything.
     Canvas,
     /// Bars and dialogs.
@@ -127,7 +127,7 @@ pub struct Theme {
 
 /// One row of the palette: canvas, raise, sel, then the roles in their order, then ink on chips and the colour of all
 /// text behind a dialog.
-struct Palette {
+struct RgbPalette {
     backgrounds: [u32; 3],
     roles: [u32; 14],
     chip_text: u32,
@@ -135,7 +135,7 @@ struct Palette {
     epochs: [u32; 6],
 }
 
-const DARK: Palette = Palette {
+const DARK: RgbPalette = RgbPalette {
     backgrounds: [0x0E131B, 0x182030, 0x22304A],
     roles: [
         0xD7DEE8, 0x8E9BB0, 0x73829B, 0x303A4B, 0x5CB8F2, 0xEFACD6, 0x1FB08D, 0xF2D24B, 0xFF7A4D, 0xF0A53A, 0xA06E8E,
@@ -146,7 +146,7 @@ const DARK: Palette = Palette {
     epochs: [0x4389B5, 0xBE872C, 0x2C957A, 0xAE6F95, 0xB3A83C, 0x7480C4],
 };
 
-const LIGHT: Palette = Palette {
+const LIGHT: RgbPalette = RgbPalette {
     backgrounds: [0xFBFCFD, 0xEEF1F5, 0xD9E8F8],
     roles: [
         0x1B2430, 0x51607A, 0x66748A, 0xC4CDD9, 0x0069B5, 0x8E1F6A, 0x007F60, 0x8F6B00, 0x9C1C00, 0xA65E00, 0xD59CC2,
@@ -157,7 +157,7 @@ const LIGHT: Palette = Palette {
     epochs: [0x9FD2F5, 0xF6C877, 0x8EDCC2, 0xEBB7D6, 0xF5E98A, 0xB9C4F0],
 };
 
-const HIGH_CONTRAST: Palette = Palette {
+const HIGH_CONTRAST: RgbPalette = RgbPalette {
     backgrounds: [0x000000, 0x101010, 0x00427A],
     roles: [
         0xFFFFFF, 0xD0D0D0, 0xA0A0A0, 0x7A7A7A, 0x56B4E9, 0xFF9ED8, 0x00E6AA, 0xFFEB3B, 0xFF8A50, 0xFFB52E, 0xC880AC,
@@ -170,7 +170,7 @@ const HIGH_CONTRAST: Palette = Palette {
 
 /// The equivalents of a palette among the 16 colours, in the same order.
 struct Ansi16Palette {
-    palette: &'static Palette,
+    palette: &'static RgbPalette,
     backgrounds: [Color; 3],
     roles: [Color; 14],
     chip_text: Color,
@@ -263,7 +263,7 @@ impl Theme {
         Theme { depth, ..self }
     }
 
-    fn palette(&self) -> Option<&'static Palette> {
+    fn palette(&self) -> Option<&'static RgbPalette> {
         match self.name {
             ThemeName::Dark => Some(&DARK),
             ThemeName::Light => Some(&LIGHT),
@@ -296,7 +296,7 @@ impl Theme {
     }
 
     /// A filled chip: the role's colour as ground, ink on it.
-    pub fn chip(&self, role: ColorRole) -> Style {
+    pub fn badge(&self, role: ColorRole) -> Style {
         match self.palette() {
             Some(palette) => Style::new()
                 .fg(rgb(palette.chip_text))
@@ -307,7 +307,7 @@ impl Theme {
     }
 
     /// The fill of a batch of a leader epoch, with text on it. Without colour odd epochs are reversed.
-    pub fn epoch(&self, epoch: i32) -> Style {
+    pub fn epoch_style(&self, epoch: i32) -> Style {
         let index = epoch.rem_euclid(6) as usize;
         match self.palette() {
             Some(palette) => Style::new().fg(rgb(DARK.chip_text)).bg(rgb(palette.epochs[index])),
@@ -317,20 +317,20 @@ impl Theme {
     }
 
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
-    pub fn bg(&self, ground: Background) -> Style {
-        match (self.palette(), ground) {
-            (Some(_), Background::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
-            (Some(palette), ground) => Style::new().bg(rgb(palette.backgrounds[ground as usize])),
-            (None, Background::Selection) => Style::new().add_modifier(Modifier::REVERSED),
+    pub fn bg(&self, background: BackgroundRole) -> Style {
+        match (self.palette(), background) {
+            (Some(_), BackgroundRole::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
+            (Some(palette), background) => Style::new().bg(rgb(palette.backgrounds[background as usize])),
+            (None, BackgroundRole::Selection) => Style::new().add_modifier(Modifier::REVERSED),
             (None, _) => Style::new(),
         }
     }
 
     /// Greys out everything behind a dialog.
     pub(crate) fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
-        let ground = self.bg(Background::Canvas);
+        let background = self.bg(BackgroundRole::Canvas);
         let style = match self.palette() {
-            Some(palette) => ground.fg(rgb(palette.greyed_out)),
+            Some(palette) => background.fg(rgb(palette.greyed_out)),
             None => Style::new().add_modifier(Modifier::DIM),
         };
         for row in area.intersection(buffer.area).rows() {
@@ -483,8 +483,8 @@ mod tests {
         let theme = Theme::new(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(Background::Selection).bg.unwrap()), Color::Blue);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.chip(ColorRole::Sync).fg.unwrap()), Color::Black);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(BackgroundRole::Selection).bg.unwrap()), Color::Blue);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge(ColorRole::Sync).fg.unwrap()), Color::Black);
         assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
 
@@ -501,7 +501,7 @@ mod tests {
         let colors_of = |name| {
             let theme = Theme::new(name).with_depth(ColorDepth::Ansi16);
             let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 14, 1));
-            let style = |role| theme.bg(Background::Canvas).patch(theme.fg(role));
+            let style = |role| theme.bg(BackgroundRole::Canvas).patch(theme.fg(role));
             for (x, role) in (0..).zip(ROLES) {
                 buffer.set_string(x, 0, "x", style(role));
             }
@@ -516,7 +516,7 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_fallback() {
+    fn the_theme_falls_back_from_option_to_environment() {
         let pick = |requested, no_color, colorterm, term| select_theme(requested, no_color, colorterm, term, false);
         assert_eq!(pick(None, "1", "truecolor", "xterm").name, ThemeName::Mono);
         assert_eq!(pick(Some(ThemeName::Dark), "1", "truecolor", "xterm").name, ThemeName::Dark);

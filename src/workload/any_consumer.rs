@@ -4,13 +4,13 @@
 //!
 //! Not here: the output, and when reading ends.
 
-use crate::share_member::ShareMember;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset};
+use crate::share_member::ShareGroupReader;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::assignor::Assignor;
-use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
+use kafkarium_client::member::assignor::PartitionAssignor;
+use kafkarium_client::member::{GroupProtocolChoice, MemberOptions, MembershipEvent};
 use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
-use kafkarium_command::{Acknowledgement, AutoOffsetReset, ConsumeOptions, GroupOptions, GroupProtocol};
+use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// Between two commits of what was read, in milliseconds.
@@ -37,37 +37,42 @@ pub enum AnyConsumer {
     /// Reads the partitions that its group assigns.
     Group(Box<GroupConsumer>),
     /// Reads in a share group.
-    Share(Box<ShareMember>),
+    Share(Box<ShareGroupReader>),
 }
 
 impl AnyConsumer {
-    /// The reader that a command wants. `options.reset` does not count; `member_id` gives an id that no other member has.
+    /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an id that no other member has.
     pub fn new(command: &ConsumeOptions, options: ConsumerOptions, member_id: impl FnOnce() -> String) -> AnyConsumer {
         let topics = [command.topic.clone()];
-        let GroupOptions { group, reset, instance_id, session_timeout, protocol } = &command.membership;
+        let GroupMemberOptions { group, reset, instance_id, session_timeout, protocol } = &command.membership;
         let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
         if *protocol == GroupProtocol::Share {
-            return AnyConsumer::Share(Box::new(ShareMember::new(command, group, member_id(), options.max_wait_ms)));
+            return AnyConsumer::Share(Box::new(ShareGroupReader::new(
+                command,
+                group,
+                member_id(),
+                options.max_wait_ms,
+            )));
         }
         let reset = match reset {
-            AutoOffsetReset::Earliest => OffsetReset::Earliest,
-            AutoOffsetReset::Latest => OffsetReset::Latest,
-            AutoOffsetReset::None => OffsetReset::Fail,
+            AutoOffsetReset::Earliest => OffsetResetStrategy::Earliest,
+            AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
+            AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
         let defaults = MemberOptions::new(group, &topics);
         let assignors = match protocol {
-            GroupProtocol::Cooperative => vec![Assignor::CooperativeSticky],
+            GroupProtocol::Cooperative => vec![PartitionAssignor::CooperativeSticky],
             _ => defaults.assignors.clone(),
         };
         let protocol = match protocol {
-            GroupProtocol::Classic | GroupProtocol::Cooperative => MemberProtocol::Classic,
-            _ => MemberProtocol::Consumer { member_id: member_id() },
+            GroupProtocol::Classic | GroupProtocol::Cooperative => GroupProtocolChoice::Classic,
+            _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
         let member = MemberOptions {
             protocol,
             assignors,
-            instance: instance_id.clone(),
+            instance_id: instance_id.clone(),
             session_timeout_ms,
             heartbeat_interval_ms: (session_timeout_ms / 10).clamp(100, 3_000),
             rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
@@ -94,9 +99,9 @@ impl AnyConsumer {
     }
 
     /// How it acknowledges records from now on. False if it is in no share group.
-    pub fn set_acknowledgement(&mut self, with: Acknowledgement) -> bool {
+    pub fn set_acknowledgement(&mut self, acknowledgement: AcknowledgeTypeArg) -> bool {
         let AnyConsumer::Share(member) = self else { return false };
-        member.set_acknowledgement(with);
+        member.set_acknowledgement(acknowledgement);
         true
     }
 
@@ -123,7 +128,7 @@ impl AnyConsumer {
     }
 
     /// What happened in its group since the last time.
-    pub fn take_events(&mut self) -> Vec<MemberEvent> {
+    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
         match self {
             AnyConsumer::Standalone(_) | AnyConsumer::Share(_) => Vec::new(),
             AnyConsumer::Group(consumer) => consumer.take_events(),
@@ -197,7 +202,7 @@ impl AnyConsumer {
         match self {
             AnyConsumer::Standalone(_) => true,
             AnyConsumer::Group(consumer) => consumer.member().is_committed(),
-            AnyConsumer::Share(member) => member.is_confirmed(),
+            AnyConsumer::Share(member) => member.all_acks_confirmed(),
         }
     }
 

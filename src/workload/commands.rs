@@ -5,15 +5,15 @@
 
 use super::DEMO;
 use kafkarium_admin::reassignment::Reassigner;
-use kafkarium_command::values::Rate;
+use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    Acknowledgement, BackgroundConsumer, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceOptions, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceOptions, Reply,
 };
 use serde_json::json;
 
 /// What a command can do to a background consumer.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum ConsumerAction {
+pub enum ConsumerControlAction {
     /// It is killed: its group learns of it when its session ends.
     Kill,
     /// It is suspended.
@@ -21,16 +21,16 @@ pub enum ConsumerAction {
     /// It continues at full speed.
     Resume,
     /// It reads no faster than this.
-    Slow(Rate),
+    Slow(RecordRate),
     /// How it acknowledges its records.
-    Acknowledge(Acknowledgement),
+    Acknowledge(AcknowledgeTypeArg),
 }
 
-impl ConsumerAction {
+impl ConsumerControlAction {
     /// The error if there is no such consumer.
     pub fn not_found_message(self, name: &str) -> String {
         match self {
-            ConsumerAction::Acknowledge(_) => format!("no reader {name} of a share group runs"),
+            ConsumerControlAction::Acknowledge(_) => format!("no reader {name} of a share group runs"),
             _ => format!("no reader {name} runs"),
         }
     }
@@ -42,22 +42,22 @@ pub trait WorkloadClients {
     fn start_demo(&mut self) -> bool;
     /// Starts a steady load; false if one of its name runs.
     fn start_load(&mut self, produce: &ProduceOptions) -> bool;
-    /// Ends the load with a name, or all. Returns what ran, in words.
+    /// Ends the load with a name, or all. Returns a description of each.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
     /// Writes records and waits until they are acknowledged or given up.
     fn produce_once(&mut self, produce: &ProduceOptions) -> Reply;
     /// Starts a background consumer in a group; false if one of its name runs.
-    fn start_consumer(&mut self, join: &BackgroundConsumer) -> bool;
+    fn start_consumer(&mut self, options: &BackgroundConsumerSpec) -> bool;
     /// Lets the consumer with a name, or all, leave their groups. Returns their names.
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String>;
     /// Applies an action to a consumer; false if none with the name supports it.
-    fn control_consumer(&mut self, name: &str, action: ConsumerAction) -> bool;
+    fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool;
     /// Reads until the requested number of records, the end or a timeout is reached.
     fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply;
     /// Continues moves that a command has started.
-    fn start_mover(&mut self, mover: Reassigner);
-    /// Starts no further moves for [`WorkloadClients::start_mover`].
-    fn stop_movers(&mut self);
+    fn start_reassigner(&mut self, reassigner: Reassigner);
+    /// Starts no further moves for [`WorkloadClients::start_reassigner`].
+    fn stop_reassigners(&mut self);
     /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
     fn on_topic_deleted(&mut self, topic: &str);
 }
@@ -124,17 +124,17 @@ pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeComma
         ConsumeCommand::Stop { name } => {
             return ConsumeCommand::stopped_reply(name.as_deref(), &clients.stop_consumers(name.as_deref()));
         }
-        ConsumeCommand::Kill { name } => (name, ConsumerAction::Kill, "is dead"),
-        ConsumeCommand::Pause { name } => (name, ConsumerAction::Pause, "is paused"),
-        ConsumeCommand::Resume { name } => (name, ConsumerAction::Resume, "reads again"),
-        ConsumeCommand::Slow { name, rate } => (name, ConsumerAction::Slow(*rate), "is slow"),
+        ConsumeCommand::Kill { name } => (name, ConsumerControlAction::Kill, "is dead"),
+        ConsumeCommand::Pause { name } => (name, ConsumerControlAction::Pause, "is paused"),
+        ConsumeCommand::Resume { name } => (name, ConsumerControlAction::Resume, "reads again"),
+        ConsumeCommand::Slow { name, rate } => (name, ConsumerControlAction::Slow(*rate), "is slow"),
         ConsumeCommand::Acknowledge { name, with } => {
             let done = match with {
-                Acknowledgement::Accept => "accepts its records",
-                Acknowledgement::Release => "releases its records",
-                Acknowledgement::Reject => "rejects its records",
+                AcknowledgeTypeArg::Accept => "accepts its records",
+                AcknowledgeTypeArg::Release => "releases its records",
+                AcknowledgeTypeArg::Reject => "rejects its records",
             };
-            (name, ConsumerAction::Acknowledge(*with), done)
+            (name, ConsumerControlAction::Acknowledge(*with), done)
         }
     };
     if clients.control_consumer(name, action) {

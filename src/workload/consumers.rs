@@ -6,15 +6,15 @@
 //! Not here: the runtime: `tasks/` over TCP, or the clients of a simulated cluster.
 
 use crate::any_consumer::AnyConsumer;
-use crate::{ClockSpeed, RatePacer};
+use crate::{ClockSpeed, ProduceRatePacer};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::{Client, ConsumerErrorKind, Output, RequestResult};
-use kafkarium_command::values::Rate;
-use kafkarium_command::{Acknowledgement, BackgroundConsumer};
+use kafkarium_command::values::RecordRate;
+use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::Ledger;
-use kafkarium_observer::ledger::position_tracker::PositionTracker;
+use kafkarium_observer::ledger::position_tracker::ConsumerPositionTracker;
 use std::fmt::Arguments;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub struct LedgerConsumer {
     /// Its `client.id`.
     pub client_id: String,
     consumer: Consumer,
-    follower: PositionTracker,
+    positions: ConsumerPositionTracker,
 }
 
 impl LedgerConsumer {
@@ -45,15 +45,15 @@ impl LedgerConsumer {
             ..ConsumerOptions::default()
         };
         let reader = Consumer::new(&topics, options);
-        LedgerConsumer { topics, client_id, consumer: reader, follower: PositionTracker::default() }
+        LedgerConsumer { topics, client_id, consumer: reader, positions: ConsumerPositionTracker::default() }
     }
 
     /// Reports its records and positions to the ledger, and errors to `log`.
     pub fn report_records(&mut self, now_ms: u64, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
         let records = self.consumer.take_records();
-        self.follower.on_records(ledger, &records);
+        self.positions.on_records(ledger, &records);
         for (partition, next, high_watermark) in self.consumer.positions() {
-            self.follower.update_position(ledger, partition, next, high_watermark);
+            self.positions.update_position(ledger, partition, next, high_watermark);
         }
         for error in self.consumer.take_errors() {
             log(format_args!("got {error}"));
@@ -65,7 +65,7 @@ impl LedgerConsumer {
 
     /// Whether it has a position in every partition that it knows.
     pub fn is_ready(&self) -> bool {
-        self.follower.is_ready(self.consumer.positions().count())
+        self.positions.is_ready(self.consumer.positions().count())
     }
 }
 
@@ -79,119 +79,119 @@ impl Client for LedgerConsumer {
     }
 }
 
-/// A member of a group.
+/// A background member of a group, whose processing rate can be limited.
 #[derive(Debug, Clone)]
-pub struct PacedConsumer {
+pub struct RateLimitedConsumer {
     /// What `consume stop` calls it.
     pub name: String,
     pub group: String,
-    reader: AnyConsumer,
+    consumer: AnyConsumer,
     /// How fast it processes records, if it is slow.
-    rate_limit: Option<(Rate, RatePacer)>,
+    rate_limit: Option<(RecordRate, ProduceRatePacer)>,
     is_leaving: bool,
-    last: Instant,
+    last_polled_at: Instant,
     process_at: Instant,
     /// How many records it has processed.
-    pub records: u64,
+    pub processed_count: u64,
 }
 
-impl PacedConsumer {
+impl RateLimitedConsumer {
     /// A member that is about to join.
-    pub fn new(name: &str, group: &str, reader: AnyConsumer, now: Instant) -> PacedConsumer {
-        PacedConsumer {
+    pub fn new(name: &str, group: &str, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
+        RateLimitedConsumer {
             name: name.to_owned(),
             group: group.to_owned(),
-            reader,
+            consumer,
             is_leaving: false,
             rate_limit: None,
-            last: now,
+            last_polled_at: now,
             process_at: now,
-            records: 0,
+            processed_count: 0,
         }
     }
 
     /// The member for a `consume --name` command.
-    pub fn from_command(join: &BackgroundConsumer, consumer: AnyConsumer, now: Instant) -> PacedConsumer {
+    pub fn from_command(join: &BackgroundConsumerSpec, consumer: AnyConsumer, now: Instant) -> RateLimitedConsumer {
         let group = join.consume.membership.group.clone().unwrap_or_default();
-        let mut reader = PacedConsumer::new(&join.name, &group, consumer, now);
+        let mut reader = RateLimitedConsumer::new(&join.name, &group, consumer, now);
         reader.set_rate(join.rate, now);
         reader
     }
 
     /// Limits how many records it processes from now on; `None`: no limit.
-    pub fn set_rate(&mut self, rate: Option<Rate>, now: Instant) {
-        self.rate_limit = rate.map(|rate| (rate, RatePacer::new(rate.interval())));
-        let per_s = |rate: Rate| (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX);
-        self.reader.set_rate(rate.map(per_s));
-        (self.last, self.process_at) = (now, now);
+    pub fn set_rate(&mut self, rate: Option<RecordRate>, now: Instant) {
+        self.rate_limit = rate.map(|rate| (rate, ProduceRatePacer::new(rate.interval())));
+        let per_s = |rate: RecordRate| (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX);
+        self.consumer.set_rate(rate.map(per_s));
+        (self.last_polled_at, self.process_at) = (now, now);
     }
 
     /// How it acknowledges records from now on. False if it is in no share group.
-    pub fn set_acknowledgement(&mut self, with: Acknowledgement) -> bool {
-        self.reader.set_acknowledgement(with)
+    pub fn set_acknowledgement(&mut self, acknowledgement: AcknowledgeTypeArg) -> bool {
+        self.consumer.set_acknowledgement(acknowledgement)
     }
 
     /// Whether it is a member of a share group.
     pub fn is_share_member(&self) -> bool {
-        matches!(self.reader, AnyConsumer::Share(_))
+        matches!(self.consumer, AnyConsumer::Share(_))
     }
 
     /// Commits what it has processed and leaves its group.
     pub fn leave(&mut self, now: Instant) {
         self.is_leaving = true;
-        self.reader.leave(now.as_millis());
+        self.consumer.leave(now.as_millis());
     }
 
     /// The generation of its group that it is in, if it is in one.
     pub fn generation(&self) -> Option<i32> {
-        self.reader.generation()
+        self.consumer.generation()
     }
 
-    /// Whether it was not asked to leave.
+    /// Whether it is not leaving its group.
     pub fn is_running(&self) -> bool {
         !self.is_leaving
     }
 
     /// Whether it has left.
     pub fn is_done(&self) -> bool {
-        self.reader.has_left()
+        self.consumer.has_left()
     }
 
     /// When it has to be polled next.
-    pub fn next_at(&self) -> Option<Instant> {
+    pub fn next_poll_at(&self) -> Option<Instant> {
         self.rate_limit.is_some().then_some(self.process_at)
     }
 
     /// Processes the records that are due; `log` gets the events of its group.
-    pub fn process(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
+    pub fn process_due(&mut self, now: Instant, log: &mut dyn FnMut(Arguments)) {
         let limit = match &mut self.rate_limit {
             None => usize::MAX,
             Some((_, pacer)) => {
-                let due = pacer.take_due(now.since(self.last), ClockSpeed::default());
+                let due = pacer.take_due(now.since(self.last_polled_at), ClockSpeed::default());
                 self.process_at = now + pacer.next_delay(TICK, ClockSpeed::default()).max(Duration::from_millis(1));
                 usize::try_from(due).unwrap_or(usize::MAX)
             }
         };
-        self.last = now;
-        for event in self.reader.take_events() {
+        self.last_polled_at = now;
+        for event in self.consumer.take_events() {
             log(format_args!("{}: {event}", self.name));
         }
-        for error in self.reader.take_errors() {
+        for error in self.consumer.take_errors() {
             log(format_args!("{} got {error}", self.name));
         }
         if limit > 0 {
-            self.records += self.reader.take_records(limit).len() as u64;
-            self.reader.mark_processed();
+            self.processed_count += self.consumer.take_records(limit).len() as u64;
+            self.consumer.mark_processed();
         }
     }
 }
 
-impl Client for PacedConsumer {
+impl Client for RateLimitedConsumer {
     fn poll(&mut self, now_ms: u64) -> Output {
-        self.reader.poll(now_ms)
+        self.consumer.poll(now_ms)
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        self.reader.on_result(now_ms, call, result);
+        self.consumer.on_result(now_ms, call, result);
     }
 }

@@ -11,10 +11,10 @@ use bytes::Bytes;
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::consumer::{ConsumerOptions, OffsetReset};
+use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::MemberOptions;
-use kafkarium_client::member::assignor::Assignor;
+use kafkarium_client::member::assignor::PartitionAssignor;
 use kafkarium_client::metadata::topic_name;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::DEMO_TOPICS as TOPICS;
@@ -36,11 +36,11 @@ const RETENTION_BYTES: u64 = 48 * 1024 * 1024;
 /// The group of its readers.
 pub const GROUP: &str = "orders-app";
 /// How many members it has.
-pub const READERS: usize = 2;
+pub const CONSUMER_COUNT: usize = 2;
 
 /// The session timeout of its members, in milliseconds; longer if the brokers require it.
 pub const SESSION_TIMEOUT_MS: u32 = 3_000;
-/// Between two heartbeats, in milliseconds: how soon a member hears of a rebalance.
+/// Between two heartbeats, in milliseconds: how soon a member detects a rebalance.
 const HEARTBEAT_INTERVAL_MS: u32 = 300;
 /// How long the others wait for a member that does not join again, in milliseconds.
 const REBALANCE_TIMEOUT_MS: u32 = 5_000;
@@ -48,21 +48,21 @@ const REBALANCE_TIMEOUT_MS: u32 = 5_000;
 const COMMIT_INTERVAL_MS: u64 = 1_000;
 
 /// The name of reader `number`, from 1: what `consume pause` calls it.
-pub fn reader_name(number: usize) -> String {
+pub fn consumer_name(number: usize) -> String {
     format!("{GROUP}-{number}")
 }
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
-pub fn reader(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
+pub fn new_consumer(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
     let member = MemberOptions {
-        assignors: vec![Assignor::CooperativeSticky],
+        assignors: vec![PartitionAssignor::CooperativeSticky],
         session_timeout_ms,
         heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
         rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
         auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
         ..MemberOptions::new(GROUP, &topics())
     };
-    let reset = if is_new { OffsetReset::Earliest } else { OffsetReset::Latest };
+    let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
     AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
 }
 
@@ -71,7 +71,7 @@ pub fn topics() -> Vec<String> {
     TOPICS.iter().map(|(name, _)| (*name).to_owned()).collect()
 }
 
-/// Asks for the topics. Those that are there already stay as they are.
+/// The request that creates the topics. Existing ones stay as they are.
 pub fn create_topics_request() -> Request {
     let config = |name: &str, value: u64| {
         CreatableTopicConfig::default()
@@ -92,18 +92,18 @@ pub fn create_topics_request() -> Request {
 /// Record `number`, from 1.
 pub(super) fn record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut rng = Prng::new(number);
-    let customer = rng.below(CUSTOMERS);
+    let customer = rng.next_below(CUSTOMERS);
     let key = format!("{}-{}", REGIONS[usize::try_from(customer % 4).expect("below 4")], 4_400 + customer);
     let order = 88_000 + number;
-    let total = 500 + rng.below(40_000);
-    let topic = topic_of(number);
+    let total = 500 + rng.next_below(40_000);
+    let topic = topic_for_record(number);
     let value = match topic {
         "clicks" => {
-            let page = rng.pick(&PAGES).expect("there are pages");
-            format!(r#"{{"customer":"{key}","page":"{page}","ms":{}}}"#, 20 + rng.below(400))
+            let page = rng.choose(&PAGES).expect("there are pages");
+            format!(r#"{{"customer":"{key}","page":"{page}","ms":{}}}"#, 20 + rng.next_below(400))
         }
         "orders" => {
-            let (sku, count) = (rng.below(900), 1 + rng.below(4));
+            let (sku, count) = (rng.next_below(900), 1 + rng.next_below(4));
             format!(
                 r#"{{"id":{order},"customer":"{key}","total":{}.{:02},"items":[{{"sku":"a-{sku}","count":{count}}}]}}"#,
                 total / 100,
@@ -129,7 +129,7 @@ pub(super) fn record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     }
 }
 
-fn topic_of(number: u64) -> &'static str {
+fn topic_for_record(number: u64) -> &'static str {
     // Scattered, so that a tick holds some of each.
     let mut slot = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
     for (topic, share) in SHARES {

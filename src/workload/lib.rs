@@ -27,14 +27,14 @@ mod tasks;
 pub mod transfer;
 
 pub use demo::{
-    GROUP as DEMO_GROUP, READERS as DEMO_READERS, SESSION_TIMEOUT_MS as DEMO_SESSION_TIMEOUT_MS,
-    create_topics_request as create_demo_topics, reader as demo_reader, reader_name as demo_reader_name,
+    CONSUMER_COUNT as DEMO_READERS, GROUP as DEMO_GROUP, SESSION_TIMEOUT_MS as DEMO_SESSION_TIMEOUT_MS,
+    consumer_name as demo_reader_name, create_topics_request as create_demo_topics, new_consumer as demo_reader,
     topics as demo_topics,
 };
-pub use load::LoadStatus;
-pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, start_position, to_tail_record};
-pub use pacer::{ClockSpeed, RatePacer};
-pub use source::RecordSource;
+pub use load::LoadProducerStatus;
+pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, start_position, to_display_record};
+pub use pacer::{ClockSpeed, ProduceRatePacer};
+pub use source::LoadRecordSource;
 
 #[cfg(not(target_family = "wasm"))]
 pub use tasks::Workload;

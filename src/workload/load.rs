@@ -6,13 +6,13 @@
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
 //! of a simulated cluster.
 
-use crate::{ClockSpeed, RatePacer, RecordSource, acks_number};
+use crate::{ClockSpeed, LoadRecordSource, ProduceRatePacer, acks_number};
 use bytes::Bytes;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
 use kafkarium_client::{Client, Output, RequestResult};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
+use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
 use std::fmt::Arguments;
 use std::time::Duration;
@@ -30,9 +30,9 @@ const CHECK_INTERVAL_MS: u64 = 10;
 /// How long a stopped load waits for acknowledgements, in milliseconds.
 const DRAIN_TIMEOUT_MS: u64 = 3_000;
 
-/// How a load is doing.
+/// Whether a background producer runs, and the counts of its records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LoadStatus {
+pub struct LoadProducerStatus {
     pub is_running: bool,
     /// Records sent.
     pub sent: u64,
@@ -40,7 +40,7 @@ pub struct LoadStatus {
     pub acked: u64,
     /// Of those, given up.
     pub failed: u64,
-    /// Records that were due and not sent, because too many were under way.
+    /// Records that were due and not sent, because too many were in flight.
     pub skipped: u64,
 }
 
@@ -52,25 +52,25 @@ pub struct LoadProducer {
     /// Its `client.id`.
     pub client_id: String,
     producer: Producer,
-    source: RecordSource,
-    id: LoadId,
-    pacer: RatePacer,
-    /// Records of this much time go in one batch: fewer requests, still quick to the eye.
+    source: LoadRecordSource,
+    id: WorkloadId,
+    pacer: ProduceRatePacer,
+    /// Records of this much time go in one batch: fewer requests, without a visible delay.
     tick: Duration,
     /// In how many partitions its reader needs a position.
     needed_positions: usize,
     start_deadline: Instant,
-    last: Instant,
+    last_polled_at: Instant,
     next_send_at: Instant,
     /// No more records from here on.
     stopped_at: Option<Instant>,
-    number: u64,
+    last_number: u64,
     /// The producer's record numbers, each with the load's number and the topic.
     in_flight: BTreeMap<u64, (u64, String)>,
     /// Topics that are gone, and when they are tried again.
     missing_topics: BTreeMap<String, Instant>,
     /// How it is doing.
-    pub status: LoadStatus,
+    pub status: LoadProducerStatus,
 }
 
 impl LoadProducer {
@@ -78,9 +78,9 @@ impl LoadProducer {
     /// knows the load.
     pub fn new(
         name: &str,
-        source: RecordSource,
+        source: LoadRecordSource,
         needed_positions: usize,
-        id: LoadId,
+        id: WorkloadId,
         tick: Duration,
         now: Instant,
     ) -> LoadProducer {
@@ -88,26 +88,26 @@ impl LoadProducer {
             acks: acks_number(source.acks()),
             delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
-            creates_topics: !matches!(source, RecordSource::Demo),
+            creates_topics: !matches!(source, LoadRecordSource::Demo),
             ..ProducerOptions::default()
         };
         LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
             producer: Producer::new(options),
-            pacer: RatePacer::new(source.interval()),
+            pacer: ProduceRatePacer::new(source.interval()),
             source,
             id,
             tick,
             needed_positions,
             start_deadline: now.plus_millis(READER_TIMEOUT_MS),
-            last: now,
+            last_polled_at: now,
             next_send_at: now,
             stopped_at: None,
-            number: 0,
+            last_number: 0,
             in_flight: BTreeMap::new(),
             missing_topics: BTreeMap::new(),
-            status: LoadStatus { is_running: true, ..LoadStatus::default() },
+            status: LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() },
         }
     }
 
@@ -118,7 +118,7 @@ impl LoadProducer {
     }
 
     /// Whether it writes to a topic and to no other.
-    pub fn writes_to(&self, topic: &str) -> bool {
+    pub fn writes_only_to(&self, topic: &str) -> bool {
         self.source.topics().iter().all(|own| own == topic)
     }
 
@@ -130,7 +130,7 @@ impl LoadProducer {
     }
 
     /// When it has to be polled next.
-    pub fn next_at(&self) -> Instant {
+    pub fn next_poll_at(&self) -> Instant {
         self.stopped_at.map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
     }
 
@@ -139,20 +139,20 @@ impl LoadProducer {
         if self.stopped_at.is_some() || now < self.next_send_at {
             return;
         }
-        let elapsed = now.since(self.last);
-        self.last = now;
-        if self.number == 0 && now < self.start_deadline && positions < self.needed_positions {
+        let elapsed = now.since(self.last_polled_at);
+        self.last_polled_at = now;
+        if self.last_number == 0 && now < self.start_deadline && positions < self.needed_positions {
             self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
             return;
         }
         self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
         let due = self.pacer.take_due(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
-        for _ in 0..due.min(self.source.count().map_or(u64::MAX, |count| count - self.number)) {
-            self.number += 1;
-            self.send(now, wall_ms);
+        for _ in 0..due.min(self.source.count().map_or(u64::MAX, |count| count - self.last_number)) {
+            self.last_number += 1;
+            self.send_next_record(now, wall_ms);
         }
-        if self.source.count() == Some(self.number) {
+        if self.source.count() == Some(self.last_number) {
             self.stop(now);
         }
     }
@@ -162,18 +162,18 @@ impl LoadProducer {
         self.source.topics()
     }
 
-    fn send(&mut self, now: Instant, wall_ms: i64) {
-        let mut record = self.source.record(self.number, wall_ms);
+    fn send_next_record(&mut self, now: Instant, wall_ms: i64) {
+        let mut record = self.source.record(self.last_number, wall_ms);
         if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
             return;
         }
-        let tag = RecordTag { load: self.id, number: self.number };
+        let tag = LedgerTag { load: self.id, number: self.last_number };
         record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
         let topic = record.topic.clone();
         let sent = self.producer.send(now.as_millis(), record);
         // The producer counts what it was given; the tag counts what was due. They differ by what was skipped.
-        self.in_flight.insert(sent, (self.number, topic));
+        self.in_flight.insert(sent, (self.last_number, topic));
         self.status.sent += 1;
     }
 
@@ -184,7 +184,7 @@ impl LoadProducer {
             match (&delivery.partition, &delivery.outcome) {
                 (Some(partition), Ok(offset)) => {
                     self.status.acked += 1;
-                    ledger.on_acked(RecordTag { load: self.id, number }, partition, *offset);
+                    ledger.on_acked(LedgerTag { load: self.id, number }, partition, *offset);
                 }
                 (partition, outcome) => {
                     self.status.failed += 1;

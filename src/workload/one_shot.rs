@@ -7,14 +7,14 @@
 
 use super::acks_number;
 use crate::any_consumer::AnyConsumer;
-use crate::open_transaction::HangingProducer;
+use crate::open_transaction::OpenTxnProducer;
 use bytes::Bytes;
 use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, Output, RequestResult};
 use kafkarium_command::values::StartPosition;
-use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceDraft, ProduceOptions, Reply};
+use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ pub fn generate_record(produce: &ProduceOptions, number: u64, timestamp_ms: i64)
         value = Some(padded.into());
     }
     let header =
-        |header: &kafkarium_command::values::Setting| (header.key.clone(), Some(Bytes::from(header.value.clone())));
+        |header: &kafkarium_command::values::KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
     ProducerRecord {
         topic: produce.topic.clone(),
         partition: produce.partition,
@@ -66,7 +66,7 @@ pub struct ProduceJob {
 
 #[derive(Debug, Clone)]
 enum RecordTemplate {
-    /// Made up by a command.
+    /// Generated from a command's options.
     Generated(Box<ProduceOptions>),
     /// The same record each time.
     Fixed(Box<ProducerRecord>),
@@ -79,7 +79,7 @@ impl ProduceJob {
         ProduceJob { acks, count, transaction, template: RecordTemplate::Generated(Box::new(produce.clone())) }
     }
 
-    pub fn from_draft(draft: &ProduceDraft) -> ProduceJob {
+    pub fn from_draft(draft: &ProduceFormInput) -> ProduceJob {
         let (acks, count) = (draft.acks, u64::from(draft.count.max(1)));
         let bytes = |text: &String| Bytes::from(text.clone());
         let record = ProducerRecord {
@@ -103,20 +103,20 @@ impl ProduceJob {
 
 /// The producer of a batch.
 #[derive(Debug, Clone)]
-enum JobProducer {
+enum ProducerKind {
     /// A producer like any other.
     Plain(Box<Producer>),
     /// One that leaves its transaction open.
-    Hanging(Box<HangingProducer>),
+    Hanging(Box<OpenTxnProducer>),
 }
 
 /// A batch that is being written: its producer, and the results.
 #[derive(Debug, Clone)]
 pub struct OneShotProducer {
     job: ProduceJob,
-    sender: JobProducer,
+    producer: ProducerKind,
     sent: u64,
-    written: ProduceSummary,
+    summary: ProduceSummary,
 }
 
 impl OneShotProducer {
@@ -127,23 +127,23 @@ impl OneShotProducer {
             delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis()).expect("seconds"),
             ..ProducerOptions::default()
         };
-        let sender = match &job.transaction {
-            Some(name) => JobProducer::Hanging(Box::new(HangingProducer::new(name))),
-            None => JobProducer::Plain(Box::new(Producer::new(options))),
+        let producer = match &job.transaction {
+            Some(name) => ProducerKind::Hanging(Box::new(OpenTxnProducer::new(name))),
+            None => ProducerKind::Plain(Box::new(Producer::new(options))),
         };
-        OneShotProducer { job, sender, sent: 0, written: ProduceSummary::default() }
+        OneShotProducer { job, producer, sent: 0, summary: ProduceSummary::default() }
     }
 
-    /// Gives the producer as many records as may be under way.
-    pub fn fill(&mut self, now_ms: u64, wall_ms: i64) {
-        match &mut self.sender {
-            JobProducer::Plain(producer) => {
+    /// Gives the producer as many records as may be in flight.
+    pub fn queue_records(&mut self, now_ms: u64, wall_ms: i64) {
+        match &mut self.producer {
+            ProducerKind::Plain(producer) => {
                 while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
                     self.sent += 1;
                     producer.send(now_ms, self.job.record(self.sent, wall_ms));
                 }
             }
-            JobProducer::Hanging(hanging) => {
+            ProducerKind::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
                     hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.record(number, wall_ms)));
@@ -153,25 +153,25 @@ impl OneShotProducer {
         }
     }
 
-    /// Takes in how records ended.
+    /// Collects the delivery results of records.
     ///
     /// # Errors
     /// Why the first one that failed did.
     pub fn collect_deliveries(&mut self) -> Result<(), DeliveryError> {
-        let producer = match &mut self.sender {
-            JobProducer::Plain(producer) => producer,
-            JobProducer::Hanging(hanging) => {
-                if let Some(partitions) = hanging.written()? {
-                    self.written = ProduceSummary { count: self.sent, partitions };
+        let producer = match &mut self.producer {
+            ProducerKind::Plain(producer) => producer,
+            ProducerKind::Hanging(hanging) => {
+                if let Some(partitions) = hanging.written_counts()? {
+                    self.summary = ProduceSummary { count: self.sent, partitions };
                 }
                 return Ok(());
             }
         };
         for delivery in producer.take_deliveries() {
             let offset = delivery.outcome?;
-            self.written.count += 1;
+            self.summary.count += 1;
             if let Some(partition) = delivery.partition {
-                let entry = self.written.partitions.entry(partition).or_insert((0, -1));
+                let entry = self.summary.partitions.entry(partition).or_insert((0, -1));
                 *entry = (entry.0 + 1, entry.1.max(offset));
             }
         }
@@ -179,20 +179,20 @@ impl OneShotProducer {
     }
 
     /// What was written, once all of it is.
-    pub fn written(&self) -> Option<&ProduceSummary> {
-        let is_written = match &self.sender {
-            JobProducer::Plain(producer) => producer.pending_count() == 0,
-            JobProducer::Hanging(_) => self.written.count == self.job.count,
+    pub fn summary(&self) -> Option<&ProduceSummary> {
+        let is_written = match &self.producer {
+            ProducerKind::Plain(producer) => producer.pending_count() == 0,
+            ProducerKind::Hanging(_) => self.summary.count == self.job.count,
         };
-        (self.sent == self.job.count && is_written).then_some(&self.written)
+        (self.sent == self.job.count && is_written).then_some(&self.summary)
     }
 }
 
 impl OneShotProducer {
     fn client(&mut self) -> &mut dyn Client {
-        match &mut self.sender {
-            JobProducer::Plain(producer) => &mut **producer,
-            JobProducer::Hanging(hanging) => &mut hanging.producer,
+        match &mut self.producer {
+            ProducerKind::Plain(producer) => &mut **producer,
+            ProducerKind::Hanging(hanging) => &mut hanging.producer,
         }
     }
 }
@@ -261,7 +261,7 @@ pub struct OneShotConsumer {
     consume: ConsumeOptions,
     records: Vec<ConsumerRecord>,
     /// When something came last.
-    last: Instant,
+    last_record_at: Instant,
     /// Since when it has been a member without partitions.
     unassigned_since: Option<Instant>,
     check_at: Instant,
@@ -275,7 +275,7 @@ impl OneShotConsumer {
             reader,
             consume,
             records: Vec::new(),
-            last: now,
+            last_record_at: now,
             unassigned_since: None,
             check_at: now,
             outcome: None,
@@ -296,11 +296,11 @@ impl OneShotConsumer {
     }
 
     /// When it has to be polled next.
-    pub fn next_at(&self) -> Instant {
+    pub fn next_poll_at(&self) -> Instant {
         self.check_at
     }
 
-    /// Takes in new records. `failure`: why a connection has failed, if that is known.
+    /// Collects new records. `failure`: why a connection has failed, if that is known.
     pub fn collect_records(&mut self, now: Instant, failure: Option<&str>) {
         self.check_at = now.plus_millis(CHECK_INTERVAL_MS);
         if self.outcome.is_some() {
@@ -309,11 +309,11 @@ impl OneShotConsumer {
         let max = usize::try_from(self.consume.max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let more = self.reader.take_records(max - self.records.len());
         if !more.is_empty() {
-            self.last = now;
+            self.last_record_at = now;
         }
         self.records.extend(more);
         self.reader.mark_processed();
-        let silence = now.since(self.last);
+        let silence = now.since(self.last_record_at);
         // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
         self.unassigned_since = self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
         let has_nothing_long = self.unassigned_since.is_some_and(|since| now.since(since) > NO_ASSIGNMENT_TIMEOUT);
@@ -359,7 +359,7 @@ fn escape_bytes(bytes: &Bytes) -> String {
 }
 
 /// A record as the console shows it.
-pub fn to_tail_record(read: &ConsumerRecord) -> DisplayRecord {
+pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
     let header =
         |(name, value): &(String, Option<Bytes>)| (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default());
     DisplayRecord {
@@ -377,7 +377,7 @@ pub fn to_tail_record(read: &ConsumerRecord) -> DisplayRecord {
     }
 }
 
-/// A topic's records as an answer: a line each.
+/// A topic's records as a reply: a line each.
 pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
     let line = |record: &DisplayRecord| {
         let key = record.key.as_ref().map(|key| format!("{key}  ")).unwrap_or_default();
@@ -436,18 +436,19 @@ mod tests {
 
     #[test]
     fn a_draft_keeps_a_tombstone_and_an_empty_key_apart_from_none() {
-        let draft = ProduceDraft { topic: "t".into(), key: Some(String::new()), count: 0, ..ProduceDraft::default() };
+        let draft =
+            ProduceFormInput { topic: "t".into(), key: Some(String::new()), count: 0, ..ProduceFormInput::default() };
         let job = ProduceJob::from_draft(&draft);
         let record = job.record(1, 5);
         assert_eq!((job.count, record.key, record.value), (1, Some(Bytes::new()), None));
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_shown_and_nothing_is_swallowed() {
+    fn invalid_utf8_is_escaped_and_no_byte_is_lost() {
         assert_eq!(escape_bytes(&Bytes::from_static(b"a\xffb\xc3\xa9\x80")), "a\\xffb\u{e9}\\x80");
         let record = Record { offset: 3, timestamp: 9, key: None, value: None, headers: vec![("h".to_owned(), None)] };
         let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
-        let Reply::Done { text, data } = records_reply("t", &[to_tail_record(&read)]) else {
+        let Reply::Done { text, data } = records_reply("t", &[to_display_record(&read)]) else {
             panic!("records were read")
         };
         assert_eq!(text, "t-1@3 (tombstone)");
@@ -508,7 +509,7 @@ mod tests {
         let (at_ms, outcome) =
             run_until_done(|request| if matches!(request, Request::SyncGroup(_)) { 20_000 } else { 0 });
         assert_eq!(outcome, Ok(0));
-        assert!((25_000..26_000).contains(&at_ms), "its share was told after twenty seconds: {at_ms}");
+        assert!((25_000..26_000).contains(&at_ms), "its assignment came after twenty seconds: {at_ms}");
         let (_, outcome) =
             run_until_done(|request| if matches!(request, Request::JoinGroup(_)) { u64::MAX } else { 0 });
         assert_eq!(outcome, Err("mail still waits for its other members (REBALANCE_IN_PROGRESS)".to_owned()));

@@ -5,13 +5,13 @@
 use super::COMMAND_TIMEOUT;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, ProducerRecord};
-use kafkarium_client::transaction::{TransactionOptions, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionalProducer, TxnProducerOptions};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
 
 /// Of each partition: how many records were written, and the last one's offset.
-type PartitionCounts = BTreeMap<TopicPartition, (u64, i64)>;
+type WrittenPerPartition = BTreeMap<TopicPartition, (u64, i64)>;
 
 /// The coordinator aborts the transaction after this time, in milliseconds (`transaction.timeout.ms` of Kafka's producer).
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
@@ -23,7 +23,7 @@ const BATCH_RECORDS_MAX: usize = 500;
 
 /// A producer that writes records in a transaction and leaves it open.
 #[derive(Debug, Clone)]
-pub(super) struct HangingProducer {
+pub(super) struct OpenTxnProducer {
     pub(super) producer: TransactionalProducer,
     /// How many records go to each partition.
     counts: BTreeMap<TopicPartition, u64>,
@@ -31,17 +31,17 @@ pub(super) struct HangingProducer {
     is_timed_out: bool,
 }
 
-impl HangingProducer {
+impl OpenTxnProducer {
     /// A producer of a transactional id that has begun nothing.
-    pub(super) fn new(transactional_id: &str) -> HangingProducer {
-        let options = TransactionOptions {
+    pub(super) fn new(transactional_id: &str) -> OpenTxnProducer {
+        let options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };
         let producer = TransactionalProducer::new(options);
-        HangingProducer { producer, counts: BTreeMap::new(), deadline_ms: u64::MAX, is_timed_out: false }
+        OpenTxnProducer { producer, counts: BTreeMap::new(), deadline_ms: u64::MAX, is_timed_out: false }
     }
 
     /// Begins its transaction. Records without a partition go to partition 0.
@@ -51,7 +51,7 @@ impl HangingProducer {
             parts.entry(TopicPartition::new(&record.topic, record.partition.unwrap_or(0))).or_default().push(record);
         }
         self.counts = parts.iter().map(|(partition, records)| (partition.clone(), records.len() as u64)).collect();
-        let batches = |records: Vec<ProducerRecord>| records.chunks(BATCH_RECORDS_MAX).map(batch_of).collect();
+        let batches = |records: Vec<ProducerRecord>| records.chunks(BATCH_RECORDS_MAX).map(build_batch).collect();
         self.producer
             .begin_batches(parts.into_iter().map(|(partition, records)| (partition, batches(records))).collect());
         self.deadline_ms = now_ms.saturating_add(u64::try_from(COMMAND_TIMEOUT.as_millis()).unwrap_or(u64::MAX));
@@ -66,7 +66,7 @@ impl HangingProducer {
     ///
     /// # Errors
     /// Why they will not be.
-    pub(super) fn written(&mut self) -> Result<Option<PartitionCounts>, DeliveryError> {
+    pub(super) fn written_counts(&mut self) -> Result<Option<WrittenPerPartition>, DeliveryError> {
         if let Some(offsets) = self.producer.written_offsets() {
             let entry = |(partition, bases): (TopicPartition, Vec<i64>)| {
                 let count = self.counts.get(&partition).copied().unwrap_or(0);
@@ -77,13 +77,13 @@ impl HangingProducer {
             return Ok(Some(offsets.into_iter().map(entry).collect()));
         }
         if self.producer.take_outcome().is_some() {
-            return Err(self.producer.failure().map_or(DeliveryError::TimedOut(None), DeliveryError::Rejected));
+            return Err(self.producer.abort_reason().map_or(DeliveryError::TimedOut(None), DeliveryError::Rejected));
         }
         if self.is_timed_out { Err(DeliveryError::TimedOut(None)) } else { Ok(None) }
     }
 }
 
-fn batch_of(records: &[ProducerRecord]) -> Batch {
+fn build_batch(records: &[ProducerRecord]) -> Batch {
     let mut builder = BatchBuilder::new().producer(0, 0, 0).transactional();
     for record in records {
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);

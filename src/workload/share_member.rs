@@ -6,9 +6,11 @@
 //! Deliberately not here: the protocol (`client/share`), and how fast it processes (`consumers`).
 
 use kafkarium_client::consumer::ConsumerRecord;
-use kafkarium_client::share::{AckOutcome, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions};
+use kafkarium_client::share::{
+    AcknowledgeType, AcquiredOffsetRange, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
+};
 use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
-use kafkarium_command::{Acknowledgement, ConsumeOptions};
+use kafkarium_command::{AcknowledgeTypeArg, ConsumeOptions};
 
 /// About how many records it gets at once (`max.poll.records`).
 const MAX_RECORDS: i32 = 500;
@@ -17,21 +19,21 @@ const REQUEST_TIMEOUT_MS: u64 = 30_000;
 
 /// A member of a share group that processes records in order and acknowledges each.
 #[derive(Debug, Clone)]
-pub struct ShareMember {
+pub struct ShareGroupReader {
     consumer: ShareConsumer,
     ack_type: AcknowledgeType,
-    /// What it was handed and has not acknowledged.
-    taken: Vec<AcquiredRange>,
+    /// The records that it has acquired and not acknowledged.
+    taken: Vec<AcquiredOffsetRange>,
     /// Some acknowledgement was not confirmed.
     has_unconfirmed: bool,
 }
 
-impl ShareMember {
-    /// The member that a command wants.
-    pub fn new(command: &ConsumeOptions, group: &str, member: String, max_wait_ms: u32) -> ShareMember {
+impl ShareGroupReader {
+    /// The member that a command describes.
+    pub fn new(command: &ConsumeOptions, group: &str, member_id: String, max_wait_ms: u32) -> ShareGroupReader {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
-            member,
+            member_id,
             topics: vec![command.topic.clone()],
             max_wait_ms,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
@@ -39,15 +41,15 @@ impl ShareMember {
             keeps_records: true,
         };
         let consumer = ShareConsumer::new(options, 0);
-        ShareMember { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
+        ShareGroupReader { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
     }
 
     /// How it acknowledges records from now on.
-    pub fn set_acknowledgement(&mut self, with: Acknowledgement) {
-        self.ack_type = match with {
-            Acknowledgement::Accept => AcknowledgeType::Accept,
-            Acknowledgement::Release => AcknowledgeType::Release,
-            Acknowledgement::Reject => AcknowledgeType::Reject,
+    pub fn set_acknowledgement(&mut self, acknowledgement: AcknowledgeTypeArg) {
+        self.ack_type = match acknowledgement {
+            AcknowledgeTypeArg::Accept => AcknowledgeType::Accept,
+            AcknowledgeTypeArg::Release => AcknowledgeType::Release,
+            AcknowledgeTypeArg::Reject => AcknowledgeType::Reject,
         };
     }
 
@@ -60,7 +62,7 @@ impl ShareMember {
     /// At most `limit` records, the oldest first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
-        let mut held: Vec<AcquiredRange> = self.consumer.unacknowledged().to_vec();
+        let mut held: Vec<AcquiredOffsetRange> = self.consumer.unacknowledged().to_vec();
         held.sort_by(|left, right| {
             (left.requested_ms, &left.partition, left.first).cmp(&(right.requested_ms, &right.partition, right.first))
         });
@@ -70,7 +72,7 @@ impl ShareMember {
                 break;
             }
             let last = range.last.min(range.first.saturating_add(left - 1));
-            let part = AcquiredRange { last, ..range };
+            let part = AcquiredOffsetRange { last, ..range };
             records.extend(self.consumer.take_records(&part));
             self.taken.push(part);
         }
@@ -82,18 +84,18 @@ impl ShareMember {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
-        let is_unconfirmed = |outcome: AckOutcome| outcome != AckOutcome::Stored;
+        let is_unconfirmed = |outcome: ShareAckStatus| outcome != ShareAckStatus::Stored;
         self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
         // What it was given is in what it holds.
         self.consumer.take_acquired();
     }
 
     /// Whether every acknowledgement was confirmed.
-    pub fn is_confirmed(&self) -> bool {
+    pub fn all_acks_confirmed(&self) -> bool {
         !self.has_unconfirmed
     }
 
-    /// The protocol's machine.
+    /// The underlying share consumer.
     pub fn consumer(&self) -> &ShareConsumer {
         &self.consumer
     }
@@ -109,10 +111,10 @@ impl ShareMember {
     }
 }
 
-impl Client for ShareMember {
+impl Client for ShareGroupReader {
     fn poll(&mut self, now_ms: u64) -> Output {
         let has_records = !self.consumer.unacknowledged().is_empty();
-        self.consumer.set_full(has_records);
+        self.consumer.set_fetch_paused(has_records);
         self.consumer.poll(now_ms)
     }
 

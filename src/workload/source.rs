@@ -12,58 +12,60 @@ use std::time::Duration;
 
 /// The records of a background producer.
 #[derive(Debug, Clone)]
-pub enum RecordSource {
+pub enum LoadRecordSource {
     /// The demo workload.
     Demo,
     Command(Box<ProduceOptions>),
 }
 
-impl RecordSource {
+impl LoadRecordSource {
     /// Record `number`, from 1.
     pub fn record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         match self {
-            RecordSource::Demo => demo::record(number, timestamp_ms),
-            RecordSource::Command(produce) => generate_record(produce, number, timestamp_ms),
+            LoadRecordSource::Demo => demo::record(number, timestamp_ms),
+            LoadRecordSource::Command(produce) => generate_record(produce, number, timestamp_ms),
         }
     }
 
     /// From one record to the next.
     pub fn interval(&self) -> Duration {
         match self {
-            RecordSource::Demo => demo::INTERVAL,
-            RecordSource::Command(produce) => produce.load.rate.map_or(Duration::from_secs(1), |rate| rate.interval()),
+            LoadRecordSource::Demo => demo::INTERVAL,
+            LoadRecordSource::Command(produce) => {
+                produce.load.rate.map_or(Duration::from_secs(1), |rate| rate.interval())
+            }
         }
     }
 
     /// Which acknowledgements it waits for.
     pub fn acks(&self) -> Acks {
         match self {
-            RecordSource::Demo => Acks::All,
-            RecordSource::Command(produce) => produce.acks,
+            LoadRecordSource::Demo => Acks::All,
+            LoadRecordSource::Command(produce) => produce.acks,
         }
     }
 
     /// How many records there are; `None`: no limit.
     pub fn count(&self) -> Option<u64> {
         match self {
-            RecordSource::Demo => None,
-            RecordSource::Command(produce) => produce.load.count,
+            LoadRecordSource::Demo => None,
+            LoadRecordSource::Command(produce) => produce.load.count,
         }
     }
 
     /// Where they go.
     pub fn topics(&self) -> Vec<String> {
         match self {
-            RecordSource::Demo => demo::topics(),
-            RecordSource::Command(produce) => vec![produce.topic.clone()],
+            LoadRecordSource::Demo => demo::topics(),
+            LoadRecordSource::Command(produce) => vec![produce.topic.clone()],
         }
     }
 
     /// The partitions that its reader takes; empty is all.
     pub fn partitions(&self) -> Vec<i32> {
         match self {
-            RecordSource::Demo => Vec::new(),
-            RecordSource::Command(produce) => produce.partition.into_iter().collect(),
+            LoadRecordSource::Demo => Vec::new(),
+            LoadRecordSource::Command(produce) => produce.partition.into_iter().collect(),
         }
     }
 }

@@ -4,18 +4,18 @@ use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::{CommandOutcome, Reply, parse_line};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
-    BrokerState, ClusterView, ConsoleBackend, EventKind, GroupPartition, GroupsRequest, PartitionDetailRequest,
-    PartitionName, ReplicaRole, SettingSource, TopicsRequest, ViewRequest,
+    BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewRequest, PartitionDetailRequest,
+    PartitionName, ReplicaStatus, SettingSource, TimelineEventKind, TopicsViewRequest, ViewRequest,
 };
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
 fn start_cluster(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataLocation::Folder(folder.to_owned());
+    let data_location = DataDirLocation::Folder(folder.to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let durability = Durability::Process;
     let options = ClusterOptions { first_port: 0, durability, data_location, ..ClusterOptions::default() };
@@ -32,9 +32,9 @@ fn execute_ok(cluster: &LiveCluster, line: &str) -> String {
 }
 
 fn attach(cluster: &LiveCluster, may_change: bool) -> AttachedCluster {
-    let access = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
+    let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     // More than a real budget, so that the test does not wait.
-    let options = AttachOptions { access, name: "lab".to_owned(), budget: 1_000, may_change };
+    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change };
     AttachedCluster::open(options).expect("threads")
 }
 
@@ -42,8 +42,8 @@ fn view_request() -> ViewRequest {
     let row_count = 50;
     ViewRequest {
         row_count,
-        groups: Some(GroupsRequest { row_count, selected: Some("shop".into()), ..GroupsRequest::default() }),
-        topics: Some(TopicsRequest { row_count, ..TopicsRequest::default() }),
+        groups: Some(GroupsViewRequest { row_count, selected: Some("shop".into()), ..GroupsViewRequest::default() }),
+        topics: Some(TopicsViewRequest { row_count, ..TopicsViewRequest::default() }),
         quorum: true,
         ..ViewRequest::default()
     }
@@ -70,9 +70,9 @@ fn summarize(view: &ClusterView) -> Vec<String> {
             "{} {:?} led by {:?} epoch {} isr {isr:?} min {} from {} hw {:?}",
             row.name, row.severity, row.leader, row.leader_epoch, row.min_isr, row.log_start, row.high_watermark
         ));
-        let copy = |copy: &kafkarium_observer::view::ReplicaBar| {
+        let copy = |copy: &kafkarium_observer::view::ReplicaView| {
             // No client can ask a dead broker for its log end offset: the known one is older.
-            let known = (copy.role != ReplicaRole::Dead).then_some((copy.log_end, copy.behind));
+            let known = (copy.role != ReplicaStatus::Dead).then_some((copy.log_end, copy.behind));
             format!("  {} {:?} end and behind {known:?}", copy.broker, copy.role)
         };
         lines.extend(row.replicas.iter().map(copy));
@@ -83,7 +83,7 @@ fn summarize(view: &ClusterView) -> Vec<String> {
     for group in view.groups.iter().flat_map(|groups| &groups.detail) {
         lines.push(format!("  {} {:?} on {}, {:?}", group.name, group.state, group.coordinator, group.assignor));
         lines.extend(group.members.iter().map(|member| format!("  {} reads {:?}", member.client, member.owns)));
-        let partition = |one: &GroupPartition| {
+        let partition = |one: &GroupPartitionView| {
             format!("  {} at {:?} of {:?}, read by {:?}", one.name, one.committed, one.end, one.owner)
         };
         lines.extend(group.partitions.iter().map(partition));
@@ -163,8 +163,11 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     assert_ne!(healthy, broken);
     let view = attached.view(&view_request());
     assert!(matches!(view.brokers[1].state, BrokerState::Silent { .. }), "{:?}", view.brokers[1].state);
-    let kinds: Vec<EventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
-    assert!(kinds.contains(&EventKind::BrokerDied) && kinds.contains(&EventKind::LeaderElected), "{kinds:?}");
+    let kinds: Vec<TimelineEventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
+    assert!(
+        kinds.contains(&TimelineEventKind::BrokerDied) && kinds.contains(&TimelineEventKind::LeaderElected),
+        "{kinds:?}"
+    );
     assert_eq!(watched.status().0, ClusterHealth::Degraded);
     execute_ok(&cluster, "start 2");
     execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
@@ -175,7 +178,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
 /// Runs a line, and waits for its reply.
 fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String> {
     let id = backend.submit(line);
-    let reply = eventually(line, || backend.replies().into_iter().find(|reply| reply.id == id));
+    let reply = eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
     match reply.outcome {
         CommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),
         CommandOutcome::Failed { reason, .. } => Err(reason),

@@ -144,7 +144,7 @@ pub fn record_crash_points(folder: &Path, work: impl FnOnce(&AtomicUsize)) -> Ve
             }
         }
     };
-    let guard = files::observe(folder, observer.clone());
+    let guard = files::observe_changes(folder, observer.clone());
     work(&acknowledged);
     drop(guard);
     observer();

@@ -4,13 +4,13 @@ use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_point
 use crate::formats::{ClusterContents, client_config, read_contents};
 use crate::support::{ServerProcess, TIMEOUT, env_number, on_all_cores};
 use bytes::Bytes;
-use kafkarium_engine::data_loss::{LogLoss, StoreLosses};
-use kafkarium_engine::io::{LogRead, LogStore, StorageOp};
+use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
+use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_engine::prng::Prng;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
-use kafkarium_storage::{BrokerStore, CrashKind, StoreOptions, ignore_events};
+use kafkarium_storage::{BrokerStore, CrashKind, StoreOptions, noop_listener};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -61,11 +61,11 @@ impl FolderImage {
         let hittable =
             |(path, bytes): &(&PathBuf, &mut Vec<u8>)| may_be_hit(path) && bytes.iter().any(|byte| *byte != 0);
         let mut files: Vec<(&PathBuf, &mut Vec<u8>)> = self.0.iter_mut().filter(hittable).collect();
-        let n = usize::try_from(rng.below(files.len() as u64)).expect("small");
+        let n = usize::try_from(rng.next_below(files.len() as u64)).expect("small");
         let (path, bytes) = &mut files[n];
         // Behind what was ever written nothing can be lost.
         let used = bytes.iter().rposition(|byte| *byte != 0).expect("something") + 1;
-        let mut random_below = |end: usize| usize::try_from(rng.below(end as u64)).expect("small");
+        let mut random_below = |end: usize| usize::try_from(rng.next_below(end as u64)).expect("small");
         let at = random_below(used);
         let sector = SECTOR_SIZES[random_below(SECTOR_SIZES.len())];
         let block = at / sector * sector..((at / sector + 1) * sector).min(bytes.len());
@@ -108,8 +108,8 @@ struct ExpectedData {
 
 fn random_batch(offset: i64, rng: &mut Prng) -> Batch {
     let length = usize::try_from(rng.range(1, 2_000)).expect("small");
-    let value: Vec<u8> = (0..length).map(|_| rng.below(256) as u8).collect();
-    BatchBuilder::new().base_offset(offset).value(5, &value).build().expect("a batch")
+    let value: Vec<u8> = (0..length).map(|_| rng.next_below(256) as u8).collect();
+    BatchBuilder::new().base_offset(offset).with_value(5, &value).build().expect("a batch")
 }
 
 /// A store with logs in its database and its journal, as one that was closed or killed leaves it.
@@ -122,7 +122,7 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
         flush_interval: Duration::from_secs(600),
         ..StoreOptions::default()
     };
-    let mut store = BrokerStore::open(folder.path(), options, ignore_events()).expect("opened");
+    let mut store = BrokerStore::open(folder.path(), options, noop_listener()).expect("opened");
     let mut all = ExpectedData::default();
     let mut seq = 0;
     for log in (0..5).map(LogId) {
@@ -136,13 +136,13 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
         all.logs.insert(log, (partition, Vec::new()));
     }
     for n in 0..600 {
-        let log = LogId(rng.below(5));
+        let log = LogId(rng.next_below(5));
         let batches = &mut all.logs.get_mut(&log).expect("made").1;
         let next = random_batch(batches.last().map_or(0, |last| last.header.next_offset()), rng);
         batches.push(next.clone());
         store.write(StorageOp::Append { log, batch: next });
         if n % 7 == 0 {
-            let (key, value) = (format!("value/{}", rng.below(9)), Bytes::from(n.to_string()));
+            let (key, value) = (format!("value/{}", rng.next_below(9)), Bytes::from(n.to_string()));
             all.values.insert(key.clone(), value.clone());
             store.write(StorageOp::PutMeta { key, value });
         }
@@ -151,7 +151,7 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
             store.persist(seq, false);
         }
         if n == 300 {
-            crate::support::eventually("a flush", || (store.control().flushes() > 0).then_some(()));
+            crate::support::eventually("a flush", || (store.control().flush_count() > 0).then_some(()));
         }
     }
     store.persist(seq + 1, true);
@@ -161,7 +161,7 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
         crate::support::eventually("everything is journaled", || {
             let ends =
                 all.logs.iter().map(|(log, (_, batches))| (*log, batches.last().map(|last| last.header.next_offset())));
-            ends.into_iter().all(|(log, end)| store.synced_up_to(log) == end).then_some(())
+            ends.into_iter().all(|(log, end)| store.synced_end_offset(log) == end).then_some(())
         });
         store.crash(CrashKind::Kill).expect("left");
     }
@@ -191,7 +191,7 @@ fn read_with_holes(store: &BrokerStore, log: LogId, end: i64) -> (Vec<Batch>, Ve
 }
 
 fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &str) -> u64 {
-    let losses = StoreLosses::read(store);
+    let losses = StoreDataLoss::read(store);
     let logs = store.logs();
     let mut missing = 0;
     for (log, (partition, batches)) in &expected.logs {
@@ -204,7 +204,7 @@ fn assert_losses_reported(store: &BrokerStore, expected: &ExpectedData, what: &s
         let (read, holes) = read_with_holes(store, *log, info.end_offset);
         let read: BTreeMap<i64, Batch> = read.into_iter().map(|batch| (batch.header.base_offset, batch)).collect();
         let is_reported = |offset: i64| {
-            let is_in = |loss: &LogLoss| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
+            let is_in = |loss: &LostLogRange| offset >= loss.from && loss.until.is_none_or(|until| offset < until);
             holes.iter().any(|hole| hole.contains(&offset)) || losses.partitions.get(partition).is_some_and(is_in)
         };
         for batch in batches {
@@ -248,7 +248,7 @@ fn every_loss_from_disk_damage_is_reported() {
         let what = format!("seed {seed}, {}: {damage}", if *is_closed { "closed" } else { "killed" });
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
-        let open = || BrokerStore::open(folder.path(), StoreOptions::default(), ignore_events());
+        let open = || BrokerStore::open(folder.path(), StoreOptions::default(), noop_listener());
         let store = open().unwrap_or_else(|error| panic!("{what}: {error}"));
         let missing = assert_losses_reported(&store, expected, &what);
         // What was found once is known from then on, however that life ends.
@@ -280,7 +280,7 @@ fn a_kill_during_a_repair_hides_no_loss() {
         };
         let folder = tempfile::tempdir().expect("a folder");
         files.write(folder.path());
-        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), ignore_events()).expect("opens");
+        let open = |folder: &Path| BrokerStore::open(folder, StoreOptions::default(), noop_listener()).expect("opens");
         let points = sample_crash_points(record_crash_points(folder.path(), |_| drop(open(folder.path()).close())), 40);
         on_all_cores(&points, |point| {
             let folder = point.restore();

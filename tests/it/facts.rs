@@ -6,7 +6,7 @@ use crate::support::{TIMEOUT, env_number};
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_cluster::sim::backend::SimBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
@@ -14,7 +14,9 @@ use kafkarium_command::{Reply, parse_line};
 use kafkarium_http::HttpServer;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, GroupState, GroupsRequest, PartitionName, ViewRequest};
+use kafkarium_observer::view::{
+    ConsoleBackend, ExplainSubject, GroupState, GroupsViewRequest, PartitionName, ViewRequest,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -186,7 +188,7 @@ impl ClusterUnderTest {
     }
 
     fn by_console(&mut self) -> BTreeMap<String, String> {
-        let groups = Some(GroupsRequest { row_count: 50, ..GroupsRequest::default() });
+        let groups = Some(GroupsViewRequest { row_count: 50, ..GroupsViewRequest::default() });
         let view = self.backend.view(&ViewRequest { row_count: 500, groups, ..ViewRequest::default() });
         let mut reported = BTreeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
         let under_replicated = view.rows.rows.iter().filter(|row| row.is_under_replicated).count();
@@ -304,7 +306,7 @@ fn format_ids<T: Debug + Ord>(ids: impl IntoIterator<Item = T>) -> String {
 }
 
 fn start_live(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataLocation::Folder(folder.to_owned());
+    let data_location = DataDirLocation::Folder(folder.to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let durability = Durability::Process;
     let options = ClusterOptions { brokers: 4, first_port: 0, durability, data_location, ..ClusterOptions::default() };
@@ -338,8 +340,8 @@ fn differences(targets: &mut [ClusterUnderTest]) -> Vec<String> {
 fn all_interfaces_report_the_same_state() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = start_live(folder.path());
-    let access = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
-    let options = AttachOptions { access, name: "lab".to_owned(), budget: 1_000, may_change: false };
+    let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
+    let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change: false };
     let outside = AttachedCluster::open(options).expect("threads");
     let world = SimBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
     let mut targets = [

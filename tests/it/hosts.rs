@@ -3,7 +3,7 @@
 
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{Reply, command_docs, parse_line};
@@ -220,7 +220,7 @@ fn normalize_reply(reply: &Reply) -> NormalizedReply {
 }
 
 fn start_live(folder: &std::path::Path) -> LiveCluster {
-    let data_location = DataLocation::Folder(folder.to_owned());
+    let data_location = DataDirLocation::Folder(folder.to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let options =
         ClusterOptions { first_port: 0, durability: Durability::Sync, data_location, ..ClusterOptions::default() };

@@ -6,7 +6,7 @@
 
 use crate::support::on_all_cores;
 use kafkarium_cluster::sim::run::SimOptions;
-use kafkarium_cluster::sim::run::mutants::{MutantEntry, parse_table, search};
+use kafkarium_cluster::sim::run::mutants::{MutantTableRow, find_detecting_seed, parse_table};
 use kafkarium_engine::mutant::Mutant;
 use std::collections::BTreeMap;
 use std::fs;
@@ -38,7 +38,7 @@ enum SearchKind {
 }
 
 /// Of each rule the mutant that breaks it soonest, if that is easily found.
-fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantEntry>) -> Vec<Mutant> {
+fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantTableRow>) -> Vec<Mutant> {
     let mut of_rule: BTreeMap<&str, (u64, Mutant)> = BTreeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
@@ -54,7 +54,7 @@ fn representative_mutants(table: &str, recorded: &BTreeMap<Mutant, MutantEntry>)
 }
 
 /// The recorded seeds first: those that take longest come before the short hunts on new ones.
-fn plan_searches(recorded: &BTreeMap<Mutant, MutantEntry>, representative: &[Mutant]) -> Vec<MutantSearch> {
+fn plan_searches(recorded: &BTreeMap<Mutant, MutantTableRow>, representative: &[Mutant]) -> Vec<MutantSearch> {
     let seed_count = std::env::var("MUTANT_SEEDS").ok().map(|count| count.parse().expect("MUTANT_SEEDS is a number"));
     let new: Vec<u64> = (FIRST_NEW_SEED..FIRST_NEW_SEED + seed_count.unwrap_or(0)).collect();
     let meant = recorded.iter().filter(|(mutant, _)| seed_count.is_some() || representative.contains(mutant));
@@ -81,10 +81,12 @@ fn the_simulator_finds_mutants_by_their_checkers() {
     assert!(unknown.is_empty(), "docs/mutants.md does not know {unknown:?}");
     let missed = Mutex::new(Vec::new());
     on_all_cores(&plan_searches(&recorded, &representative_mutants(&table, &recorded)), |errand| {
-        let result =
-            search(SimOptions { mutant: Some(errand.mutant), ..SimOptions::for_seed(0) }, errand.seeds.clone());
+        let result = find_detecting_seed(
+            SimOptions { mutant: Some(errand.mutant), ..SimOptions::for_seed(0) },
+            errand.seeds.clone(),
+        );
         if result.found.is_none() {
-            let what = (errand.mutant.name(), result.others);
+            let what = (errand.mutant.name(), result.other_violations);
             missed.lock().expect("no hunter panics").push((errand.kind, what));
         }
     });

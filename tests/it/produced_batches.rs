@@ -87,7 +87,10 @@ fn compressed_batch(codec: Compression, records: usize) -> Batch {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
     let now = i64::try_from(now.as_millis()).expect("far ahead");
     let builder = BatchBuilder::new().compression(codec);
-    (0..records).fold(builder, |builder, _| builder.value(now, b"a value of some length")).build().expect("a batch")
+    (0..records)
+        .fold(builder, |builder, _| builder.with_value(now, b"a value of some length"))
+        .build()
+        .expect("a batch")
 }
 
 fn with_header(records: usize, edit: impl FnOnce(&mut BatchHeader)) -> Bytes {

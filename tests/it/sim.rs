@@ -4,9 +4,9 @@ use crate::support::on_all_cores;
 use kafkarium_cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::faults::SimFault;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
-use kafkarium_cluster::sim::run::plan_file::PlanFile;
-use kafkarium_cluster::sim::run::timeline::Timeline;
-use kafkarium_cluster::sim::run::{ASSERTION_RULE, RunPhase, SimOptions, SimRun, run};
+use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
+use kafkarium_cluster::sim::run::timeline::SimTimeline;
+use kafkarium_cluster::sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run};
 use kafkarium_cluster::sim::world::SimEvent;
 use kafkarium_command::parse_line;
 use kafkarium_engine::mutant::Mutant;
@@ -34,7 +34,7 @@ fn the_same_seed_gives_the_same_trace() {
 
 #[test]
 fn the_codec_changes_nothing() {
-    let with = run(SimOptions { has_codec: true, ..options(8) });
+    let with = run(SimOptions { uses_codec: true, ..options(8) });
     assert!(with.failure.is_none(), "kafkarium sim --seed 8 --codec");
     assert_eq!(with.hash, run(options(8)).hash);
 }
@@ -43,16 +43,16 @@ fn the_codec_changes_nothing() {
 fn a_plan_that_was_written_gives_the_run_of_its_seed() {
     for seed in 11..13 {
         let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
-        let file = PlanFile::from_seed(options);
-        let read = PlanFile::parse(&file.to_text()).expect("what was written can be read");
-        assert_eq!(read.to_run().finish().hash, run(options).hash, "seed {seed}");
+        let file = FaultPlanFile::from_seed(options);
+        let read = FaultPlanFile::parse(&file.to_text()).expect("what was written can be read");
+        assert_eq!(read.to_run().into_report().hash, run(options).hash, "seed {seed}");
     }
 }
 
 /// The result of `play --check` for the lesson that `sim --emit-demo` writes.
 fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
-    let file = PlanFile::from_seed(options);
-    let ended = file.to_run().finish();
+    let file = FaultPlanFile::from_seed(options);
+    let ended = file.to_run().into_report();
     let text = file.to_lesson(&ended);
     let lesson = player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let mut host = initial_timeline(&lesson);
@@ -79,7 +79,7 @@ fn a_plan_loses_records_only_with_may_lose_records() {
     let plan = "seed 7\nbrokers 3\nseconds 6\n\
         4.000000 powerloss 1\n4.000000 powerloss 2\n4.000000 powerloss 3\n\
         4.100000 start 1\n4.200000 start 2\n4.300000 start 3\n";
-    let ended = |plan: &str| PlanFile::parse(plan).expect("a plan").to_run().finish();
+    let ended = |plan: &str| FaultPlanFile::parse(plan).expect("a plan").to_run().into_report();
     let careful = ended(plan);
     assert!(careful.failure.is_none() && careful.counts["faults refused"] > 0, "{:?}", careful.counts);
     let careless = ended(&format!("may-lose-records\n{plan}"));
@@ -94,13 +94,14 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let mut run = SimRun::interactive(3, 3);
     // There is no such broker.
     run.world.schedule(at(3_000), SimEvent::Fault(Arc::new(SimFault::Skew(BrokerId(9), 1))));
-    let mut timeline = Timeline::with_observer(run);
-    let execute = |timeline: &mut Timeline, line| timeline.execute(parse_line(line).expect("a command")).is_done();
+    let mut timeline = SimTimeline::with_observer(run);
+    let execute =
+        |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
     timeline.run_to(at(9_000));
     let broken = timeline.violation().expect("the panic is noted").clone();
     assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.steps() + 1));
-    assert!(timeline.phase() == RunPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
+    assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
     let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
     timeline.go_to(at(1_000));
     timeline.run_to(at(9_000));
@@ -114,10 +115,10 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
 fn a_failed_rewind_to_a_violation_changes_nothing() {
     let options = SimOptions { seconds: Some(1), ..options(7) };
     let mut stage = InteractiveSim::paused(SimRun::new(options, None), 7);
-    let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_done();
+    let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute("run 500ms") && !execute("rewind --violation"));
     assert!(!stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501));
-    assert!(stage.execute(parse_line("kill 3").expect("a command")).is_done());
+    assert!(stage.execute(parse_line("kill 3").expect("a command")).is_success());
     assert_eq!(stage.timeline().branch(), 0);
 }
 
@@ -147,17 +148,17 @@ fn no_plan_that_failed_fails_again() {
     let files: Vec<_> = std::fs::read_dir(folder).expect("a folder").map(|file| file.expect("a file").path()).collect();
     assert!(!files.is_empty());
     on_all_cores(&files, |path| {
-        let plan = PlanFile::parse(&std::fs::read_to_string(path).expect("text")).expect("a plan");
-        let report = plan.to_run().finish();
+        let plan = FaultPlanFile::parse(&std::fs::read_to_string(path).expect("text")).expect("a plan");
+        let report = plan.to_run().into_report();
         assert!(report.failure.is_none(), "kafkarium sim --plan {}: {:?}", path.display(), report.failure);
     });
 }
 
 #[test]
 fn without_its_fix_a_plan_fails_again() {
-    let mut file = PlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
+    let mut file = FaultPlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
     file.options.mutant = Some(Mutant::LossNotCompared);
-    let broken = file.to_run().finish().failure.expect("a rule is broken");
+    let broken = file.to_run().into_report().failure.expect("a rule is broken");
     assert_eq!(broken.violation.rule, "MetadataLeaderCompleteness");
 }
 

@@ -178,7 +178,7 @@ impl RandomMessageWriter<'_, '_> {
             _ if is_null => self.length(None, kind == FieldType::String),
             FieldType::Records => {
                 let count = self.choices.below(3);
-                let batch = BatchBuilder::new().value(5, b"a record").build().expect("a batch");
+                let batch = BatchBuilder::new().with_value(5, b"a record").build().expect("a batch");
                 let bytes: Vec<u8> = (0..count).flat_map(|_| batch.to_bytes()).collect();
                 self.length(Some(bytes.len()), false);
                 self.out.put_slice(&bytes);
@@ -373,7 +373,7 @@ proptest! {
         flipped in any::<prop::sample::Index>(),
     ) {
         let _ = Batch::parse_all(&Bytes::from(noise.clone()));
-        let good = BatchBuilder::new().value(1, b"one").value(2, b"two").build().expect("a batch");
+        let good = BatchBuilder::new().with_value(1, b"one").with_value(2, b"two").build().expect("a batch");
         let mut header = good.header;
         header.attributes = codec;
         let (_, peak) = peak_bytes(|| records::decode(&Batch::from_parts(header, Bytes::from(noise))).is_ok());

@@ -6,7 +6,7 @@
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
-use super::{PLACEHOLDER, PartitionOffsets, coordinator, fetch_committed, group_id, shares, topic_metadata};
+use super::{OffsetsByPartition, PLACEHOLDER, coordinator, fetch_committed, group_id, share_groups, topic_metadata};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
     describe_groups_response as classic,
@@ -16,7 +16,7 @@ use kafkarium_client::RequestTarget;
 use kafkarium_command::Reply;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
-use kafkarium_observer::view::OTHER_KINDS;
+use kafkarium_observer::view::NON_CONSUMER_GROUP_TYPES;
 use kafkarium_protocol::consumer_protocol::decode_assignment;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -43,7 +43,7 @@ pub(super) fn describe_group(
         ErrorCode::None | ErrorCode::GroupIdNotFound => {
             let found = describe_consumer_group(group, coordinator, transport)?;
             let found = if found.is_none() { describe_streams_group(group, coordinator, transport)? } else { found };
-            let found = if found.is_none() { describe_other_group(group, coordinator, transport)? } else { found };
+            let found = if found.is_none() { describe_from_listing(group, coordinator, transport)? } else { found };
             found.ok_or_else(|| AdminError::with_code(ErrorCode::GroupIdNotFound, format!("there is no group {group}")))
         }
         _ => Err(check_error(group, found.error_code, found.error_message.as_ref()).expect_err("it is an error")),
@@ -117,8 +117,8 @@ fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
             assigned: active_tasks.iter().flat_map(&reads).collect(),
             tasks: [vec![named(active_tasks, "")], others.into()].concat().concat(),
             id: member.member_id.to_string(),
-            instance: member.instance_id.map(|id| id.to_string()),
-            client: member.client_id.to_string(),
+            instance_id: member.instance_id.map(|id| id.to_string()),
+            client_id: member.client_id.to_string(),
             host: member.client_host.to_string(),
             epoch: Some(member.member_epoch),
         }
@@ -133,7 +133,7 @@ fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
 }
 
 /// A share group, or a Streams group that cannot be described: the coordinator lists them among all.
-fn describe_other_group(
+fn describe_from_listing(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
@@ -142,16 +142,18 @@ fn describe_other_group(
         send_request!(transport, RequestTarget::Broker(coordinator), ListGroups, ListGroupsRequest::default())?;
     let found = response.groups.into_iter().find(|found| found.group_id.as_str() == group);
     if found.as_ref().is_some_and(|found| found.group_type.as_str() == SHARE_GROUP_TYPE)
-        && let Some(describe_group) = shares::describe_share_group(group, coordinator, transport)?
+        && let Some(to_description) = share_groups::describe_share_group(group, coordinator, transport)?
     {
-        return Ok(Some(describe_group));
+        return Ok(Some(to_description));
     }
-    Ok(found.filter(|found| OTHER_KINDS.contains(&found.group_type.as_str())).map(|found| GroupDescription {
-        state: found.group_state.to_string(),
-        protocol_type: found.group_type.to_string(),
-        protocol: String::new(),
-        epochs: None,
-        members: Vec::new(),
+    Ok(found.filter(|found| NON_CONSUMER_GROUP_TYPES.contains(&found.group_type.as_str())).map(|found| {
+        GroupDescription {
+            state: found.group_state.to_string(),
+            protocol_type: found.group_type.to_string(),
+            protocol: String::new(),
+            epochs: None,
+            members: Vec::new(),
+        }
     }))
 }
 
@@ -159,8 +161,8 @@ fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
     let is_consumers = found.protocol_type.as_str() == CONSUMER;
     let member = |member: classic::DescribedGroupMember| MemberDescription {
         id: member.member_id.to_string(),
-        instance: member.group_instance_id.map(|id| id.to_string()),
-        client: member.client_id.to_string(),
+        instance_id: member.group_instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: None,
         tasks: Vec::new(),
@@ -190,8 +192,8 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
     let member = |member: newer::Member| MemberDescription {
         assigned: assigned(&member.assignment),
         id: member.member_id.to_string(),
-        instance: member.instance_id.map(|id| id.to_string()),
-        client: member.client_id.to_string(),
+        instance_id: member.instance_id.map(|id| id.to_string()),
+        client_id: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: Some(member.member_epoch),
         tasks: Vec::new(),
@@ -209,9 +211,9 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     let coordinator = coordinator(name, transport)?;
     let group = describe_group(name, coordinator, transport)?;
     if group.protocol_type == SHARE_GROUP_TYPE && group.epochs.is_some() {
-        return shares::describe(name, &group, coordinator, transport);
+        return share_groups::describe(name, &group, coordinator, transport);
     }
-    if OTHER_KINDS.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
+    if NON_CONSUMER_GROUP_TYPES.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
         let (kind, state) = (&group.protocol_type, &group.state);
         let text =
             format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
@@ -224,13 +226,13 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     for member in &group.members {
         owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
     }
-    let mut ends = PartitionOffsets::new();
+    let mut ends = OffsetsByPartition::new();
     let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
     for topic in topics {
         // The end of a deleted topic is unknown: the rest is still useful.
         let Ok(found) = topic_metadata(topic, transport) else { continue };
         ends.extend(
-            topics::offsets(&found, topics::LATEST, transport)
+            topics::list_offsets(&found, topics::LATEST, transport)
                 .into_iter()
                 .map(|(part, end)| ((topic.clone(), part), end)),
         );

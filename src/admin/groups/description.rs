@@ -22,8 +22,8 @@ pub(super) struct GroupDescription {
 
 pub(super) struct MemberDescription {
     pub(super) id: String,
-    pub(super) instance: Option<String>,
-    pub(super) client: String,
+    pub(super) instance_id: Option<String>,
+    pub(super) client_id: String,
     pub(super) host: String,
     pub(super) epoch: Option<i32>,
     pub(super) assigned: Vec<(String, i32)>,
@@ -33,7 +33,7 @@ pub(super) struct MemberDescription {
 
 impl MemberDescription {
     pub(super) fn name(&self) -> &str {
-        self.instance.as_deref().unwrap_or(&self.client)
+        self.instance_id.as_deref().unwrap_or(&self.client_id)
     }
 }
 
@@ -67,7 +67,7 @@ pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: 
 pub(super) fn group_json(name: &str, group: &GroupDescription, coordinator: BrokerId, partitions: Vec<Value>) -> Value {
     let members = group.members.iter().map(|member| {
         json!({
-            "member": member.id, "instance": member.instance, "client": member.client, "host": member.host,
+            "member": member.id, "instance": member.instance_id, "client": member.client_id, "host": member.host,
             "epoch": member.epoch, "tasks": (group.protocol_type == STREAMS_GROUP_TYPE).then_some(&member.tasks),
         })
     });

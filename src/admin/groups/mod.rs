@@ -8,12 +8,12 @@
 mod describe;
 mod description;
 pub mod offsets;
-mod shares;
+mod share_groups;
 pub mod topic_lock;
 
 use super::{
-    AdminError, Transport, broker_id, check_error, format_table, metadata, pluralize, send_request, text, topics,
-    with_retries,
+    AdminError, Transport, check_error, fetch_metadata, format_table, from_wire_id, pluralize, send_request, str_bytes,
+    topics, with_retries,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -30,13 +30,13 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use topic_lock::GroupMembership;
+use topic_lock::MemberGeneration;
 
 /// Shown for an unknown value.
 const PLACEHOLDER: &str = "–";
 
 /// Offsets by topic and partition.
-type PartitionOffsets = BTreeMap<(String, i32), i64>;
+type OffsetsByPartition = BTreeMap<(String, i32), i64>;
 
 /// Runs a command about groups.
 pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
@@ -52,10 +52,10 @@ pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
 }
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let brokers = metadata(None, transport)?.brokers;
+    let brokers = fetch_metadata(None, transport)?.brokers;
     let mut found = Vec::new();
     for broker in brokers {
-        let to = RequestTarget::Broker(broker_id(broker.node_id));
+        let to = RequestTarget::Broker(from_wire_id(broker.node_id));
         let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
         check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
         found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
@@ -85,27 +85,27 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
 }
 
 fn coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
-    let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(group)]);
+    let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
     check_error(group, found.error_code, None)?;
-    Ok(broker_id(found.node_id))
+    Ok(from_wire_id(found.node_id))
 }
 
 fn group_id(group: &str) -> GroupId {
-    GroupId(text(group))
+    GroupId(str_bytes(group))
 }
 
 fn fetch_committed(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<PartitionOffsets, AdminError> {
+) -> Result<OffsetsByPartition, AdminError> {
     let request_group =
         OffsetFetchRequestGroup::default().with_group_id(group_id(group)).with_member_epoch(-1).with_topics(None);
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
-    let mut offsets = PartitionOffsets::new();
+    let mut offsets = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, None)?;
         for topic in found.topics {
@@ -120,7 +120,7 @@ fn fetch_committed(
 }
 
 fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
-    let topic = metadata(Some(name), transport)?.topics.into_iter().next();
+    let topic = fetch_metadata(Some(name), transport)?.topics.into_iter().next();
     let topic = topic.ok_or_else(|| {
         AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
     })?;
@@ -137,7 +137,7 @@ fn reset(
     let coordinator = coordinator(name, transport)?;
     let is_share = require_no_members(name, coordinator, transport)?;
     let before = match is_share {
-        true => shares::start_offsets(name, coordinator, transport)?,
+        true => share_groups::start_offsets(name, coordinator, transport)?,
         false => fetch_committed(name, coordinator, transport)?,
     };
     let found = topic_metadata(topic, transport)?;
@@ -148,7 +148,7 @@ fn reset(
     let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
     if execute {
         match is_share {
-            true => shares::alter_start_offsets(name, &after, coordinator, transport)?,
+            true => share_groups::alter_start_offsets(name, &after, coordinator, transport)?,
             false => commit(name, &after, coordinator, transport)?,
         }
     }
@@ -170,7 +170,7 @@ fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Tra
 }
 
 /// The offsets of a group before and after a reset.
-fn reset_reply(name: &str, before: &PartitionOffsets, after: &PartitionOffsets, execute: bool) -> Reply {
+fn reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartition, execute: bool) -> Reply {
     let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
     let row = |(at, offset): (&(String, i32), &i64)| {
         vec![format!("{}/{}", at.0, at.1), render(before.get(at)), offset.to_string()]
@@ -190,14 +190,14 @@ fn target_offsets(
     transport: &mut dyn Transport,
 ) -> BTreeMap<i32, i64> {
     let (starts, ends) = topics::offset_ranges(topic, transport);
-    let moment_ms = match to {
+    let timestamp_ms = match to {
         StartPosition::Timestamp(at_ms) => Some(at_ms),
         StartPosition::Ago(ago) => {
             transport.wall_ms().map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
         }
         _ => None,
     };
-    let at_moment = moment_ms.map(|at_ms| topics::offsets(topic, at_ms, transport)).unwrap_or_default();
+    let at_timestamp = timestamp_ms.map(|at_ms| topics::list_offsets(topic, at_ms, transport)).unwrap_or_default();
     let target = |(part, end): (i32, i64)| {
         let start = starts.get(&part).copied()?;
         let wanted = match to {
@@ -205,7 +205,7 @@ fn target_offsets(
             StartPosition::Latest => end,
             StartPosition::Offset(offset) => offset,
             StartPosition::Last(records) => end - i64::from(records),
-            StartPosition::Ago(_) | StartPosition::Timestamp(_) => match at_moment.get(&part).copied()? {
+            StartPosition::Ago(_) | StartPosition::Timestamp(_) => match at_timestamp.get(&part).copied()? {
                 // No record is that late.
                 ..0 => end,
                 offset => offset,
@@ -218,19 +218,19 @@ fn target_offsets(
 
 fn commit(
     name: &str,
-    offsets: &PartitionOffsets,
+    offsets: &OffsetsByPartition,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let bare = offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
-    commit_with_metadata(name, bare, None, coordinator, transport)
+    let without_metadata = offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
+    commit_with_metadata(name, without_metadata, None, coordinator, transport)
 }
 
 /// Commits offsets, each with its partition and metadata: as a member of the group, or without one if the group has no members.
 fn commit_with_metadata<'a>(
     name: &str,
     offsets: impl Iterator<Item = (&'a str, i32, i64, &'a str)>,
-    membership: Option<&GroupMembership>,
+    membership: Option<&MemberGeneration>,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
@@ -240,7 +240,7 @@ fn commit_with_metadata<'a>(
             .with_partition_index(part)
             .with_committed_offset(offset)
             .with_committed_leader_epoch(-1)
-            .with_committed_metadata(Some(text(metadata)));
+            .with_committed_metadata(Some(str_bytes(metadata)));
         topics.entry(topic).or_default().push(partition);
     }
     let topic = |(name, partitions): (&str, _)| {
@@ -249,7 +249,7 @@ fn commit_with_metadata<'a>(
     let request = OffsetCommitRequest::default()
         .with_group_id(group_id(name))
         .with_generation_id_or_member_epoch(membership.map_or(-1, |membership| membership.generation))
-        .with_member_id(text(membership.map_or("", |membership| &membership.member)))
+        .with_member_id(str_bytes(membership.map_or("", |membership| &membership.member_id)))
         .with_topics(topics.into_iter().map(topic).collect());
     let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetCommit, request)?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);

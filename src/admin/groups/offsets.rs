@@ -3,9 +3,9 @@
 //! Not here: the source of the new offsets (a file, a copy of the cluster).
 
 use super::super::{AdminError, Transport, check_error, pluralize, send_request, topics, with_retries};
-use super::topic_lock::GroupMembership;
+use super::topic_lock::MemberGeneration;
 use super::{
-    PartitionOffsets, commit, commit_with_metadata, coordinator, fetch_committed, group_id, require_no_members,
+    OffsetsByPartition, commit, commit_with_metadata, coordinator, fetch_committed, group_id, require_no_members,
     reset_reply, target_offsets,
 };
 use kafka_protocol::messages::OffsetFetchRequest;
@@ -17,7 +17,7 @@ use kafkarium_command::values::StartPosition;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
-fn by_topic_partition(offsets: PartitionOffsets) -> BTreeMap<TopicPartition, i64> {
+fn by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartition, i64> {
     offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
 }
 
@@ -113,7 +113,7 @@ fn try_fetch_stable(
 pub fn commit_as_member(
     group: &str,
     offsets: &OffsetsAndMetadata,
-    membership: impl Fn() -> GroupMembership,
+    membership: impl Fn() -> MemberGeneration,
     transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let result = with_retries(transport, |transport| {
@@ -145,9 +145,9 @@ fn try_reset_all(
     if names.is_empty() {
         return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
     }
-    let mut after = PartitionOffsets::new();
+    let mut after = OffsetsByPartition::new();
     for name in names {
-        let topic = topics::find(name, transport)?;
+        let topic = topics::topic_metadata(name, transport)?;
         let offsets = target_offsets(&topic, to, transport);
         if offsets.len() < topic.partitions.len() {
             return Err(AdminError::retriable(format!("not every partition of {name} has a leader")));
@@ -182,9 +182,9 @@ fn try_reset_to(
     require_no_members(group, coordinator, transport)?;
     let before = fetch_committed(group, coordinator, transport)?;
     let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
-    let mut after = PartitionOffsets::new();
+    let mut after = OffsetsByPartition::new();
     for name in names {
-        let topic = topics::find(name, transport)?;
+        let topic = topics::topic_metadata(name, transport)?;
         let (starts, ends) = topics::offset_ranges(&topic, transport);
         for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
             if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {

@@ -7,7 +7,7 @@
 //!
 //! Not here: the work on the topics, and the thread that sends the heartbeats (`net/topic_lock.rs`).
 
-use super::super::{AdminError, Transport, send_request, text};
+use super::super::{AdminError, Transport, send_request, str_bytes};
 use super::{coordinator, group_id};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -19,7 +19,8 @@ use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{
-    Subscription, TopicPartitionList, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
+    ConsumerSubscription, TopicPartitionList, decode_assignment, decode_subscription, encode_assignment,
+    encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -30,7 +31,7 @@ use std::time::Duration;
 const PROTOCOL_TYPE: &str = "consumer";
 /// The protocol of its members.
 const PROTOCOL: &str = "kafkarium-claims";
-/// A claim ends after this long without a heartbeat, in milliseconds: Kafka's default of `group.min.session.timeout.ms`.
+/// A lock is lost after this long without a heartbeat, in milliseconds: Kafka's default of `group.min.session.timeout.ms`.
 const SESSION_TIMEOUT_MS: i32 = 6_000;
 /// The most where a cluster requires more.
 const SESSION_TIMEOUT_MS_MAX: i32 = 60_000;
@@ -39,40 +40,40 @@ const REBALANCE_TIMEOUT_MS: i32 = 10_000;
 /// Pause between two heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1_000);
 
-/// The identity with which a member commits offsets.
+/// The member id and the group generation with which a member commits offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupMembership {
-    pub member: String,
+pub struct MemberGeneration {
+    pub member_id: String,
     /// The generation of the group.
     pub generation: i32,
 }
 
-impl Default for GroupMembership {
+impl Default for MemberGeneration {
     /// No member.
-    fn default() -> GroupMembership {
-        GroupMembership { member: String::new(), generation: -1 }
+    fn default() -> MemberGeneration {
+        MemberGeneration { member_id: String::new(), generation: -1 }
     }
 }
 
-/// The state of a claim.
+/// Whether the lock is held.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LockStatus {
+pub enum TopicLockStatus {
     /// Not decided yet.
     Pending,
-    Held(GroupMembership),
+    Held(MemberGeneration),
     /// Others have some topics.
     HeldByOthers,
-    /// It has ended, or could not begin: why.
-    Ended(GroupMembership, String),
+    /// The lock was lost or could not be acquired, with the reason.
+    Ended(MemberGeneration, String),
 }
 
 /// A member of the group.
 #[derive(Debug, Clone)]
-pub struct LockMember {
+pub struct LockGroupMember {
     group: String,
     partitions: TopicPartitionList,
     /// Its member id can be known before it is in a generation.
-    pub membership: GroupMembership,
+    pub membership: MemberGeneration,
     /// It got its partitions once, and sends heartbeats since.
     pub is_held: bool,
     session_ms: i32,
@@ -80,7 +81,7 @@ pub struct LockMember {
 
 /// The result of a request to the coordinator.
 #[derive(Debug, PartialEq, Eq)]
-enum CoordinatorOutcome {
+enum MembershipStatus {
     Done,
     /// The group begins a new generation.
     Rejoin,
@@ -88,13 +89,13 @@ enum CoordinatorOutcome {
     UnknownMember,
 }
 
-impl LockMember {
+impl LockGroupMember {
     /// A member that has not joined yet.
-    pub fn new(group: &str, partitions: &[TopicPartition]) -> LockMember {
-        LockMember {
+    pub fn new(group: &str, partitions: &[TopicPartition]) -> LockGroupMember {
+        LockGroupMember {
             group: group.to_owned(),
             partitions: partitions.iter().map(|at| (at.topic.clone(), at.partition)).collect(),
-            membership: GroupMembership::default(),
+            membership: MemberGeneration::default(),
             is_held: false,
             session_ms: SESSION_TIMEOUT_MS,
         }
@@ -108,21 +109,21 @@ impl LockMember {
     pub fn run_membership(
         &mut self,
         transport: &mut dyn Transport,
-        on_held: impl Fn(GroupMembership),
+        on_held: impl Fn(MemberGeneration),
         wait_for_release: impl Fn(Duration) -> bool,
-    ) -> Result<LockStatus, AdminError> {
+    ) -> Result<TopicLockStatus, AdminError> {
         let to = coordinator(&self.group, transport)?;
         loop {
             let members = match self.join(to, transport)? {
                 Ok(members) => members,
-                Err(CoordinatorOutcome::UnknownMember) if self.is_held => return Ok(self.lost_status()),
+                Err(MembershipStatus::UnknownMember) if self.is_held => return Ok(self.lost_status()),
                 Err(_) => continue,
             };
             match self.sync(&members, to, transport)? {
                 Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
                     self.leave(to, transport);
-                    return Ok(LockStatus::HeldByOthers);
+                    return Ok(TopicLockStatus::HeldByOthers);
                 }
                 Err(_) => continue,
             }
@@ -133,60 +134,64 @@ impl LockMember {
                     return Ok(self.lost_status());
                 }
                 match self.heartbeat(to, transport)? {
-                    CoordinatorOutcome::Done => {}
-                    CoordinatorOutcome::Rejoin => break,
-                    CoordinatorOutcome::UnknownMember => return Ok(self.lost_status()),
+                    MembershipStatus::Done => {}
+                    MembershipStatus::Rejoin => break,
+                    MembershipStatus::UnknownMember => return Ok(self.lost_status()),
                 }
             }
         }
     }
 
-    fn lost_status(&self) -> LockStatus {
-        LockStatus::Ended(self.membership.clone(), "the cluster heard nothing of this process for a while".to_owned())
+    fn lost_status(&self) -> TopicLockStatus {
+        TopicLockStatus::Ended(
+            self.membership.clone(),
+            "the cluster heard nothing of this process for a while".to_owned(),
+        )
     }
 
     /// Joins the next generation. Returns the members, if this one is their leader.
     fn join(
         &mut self,
-        to: BrokerId,
+        coordinator: BrokerId,
         transport: &mut dyn Transport,
-    ) -> Result<Result<Vec<(String, Subscription)>, CoordinatorOutcome>, AdminError> {
+    ) -> Result<Result<Vec<(String, ConsumerSubscription)>, MembershipStatus>, AdminError> {
         let topics: BTreeSet<&String> = self.partitions.iter().map(|(topic, _)| topic).collect();
-        let subscription = Subscription {
+        let subscription = ConsumerSubscription {
             topics: topics.into_iter().cloned().collect(),
             owned: self.partitions.clone(),
             generation: if self.is_held { self.membership.generation } else { -1 },
         };
-        let protocol = JoinGroupRequestProtocol::default().with_name(text(PROTOCOL));
+        let protocol = JoinGroupRequestProtocol::default().with_name(str_bytes(PROTOCOL));
         let request = JoinGroupRequest::default()
             .with_group_id(group_id(&self.group))
             .with_session_timeout_ms(self.session_ms)
             .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
-            .with_member_id(text(&self.membership.member))
-            .with_protocol_type(text(PROTOCOL_TYPE))
+            .with_member_id(str_bytes(&self.membership.member_id))
+            .with_protocol_type(str_bytes(PROTOCOL_TYPE))
             .with_protocols(vec![protocol.with_metadata(encode_subscription(&subscription))]);
-        let response: JoinGroupResponse = send_request!(transport, RequestTarget::Coordinator(to), JoinGroup, request)?;
+        let response: JoinGroupResponse =
+            send_request!(transport, RequestTarget::Coordinator(coordinator), JoinGroup, request)?;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             // KIP-394: so that a lost response does not leave an unused member behind.
             ErrorCode::MemberIdRequired => {
-                self.membership.member = response.member_id.to_string();
-                return Ok(Err(CoordinatorOutcome::Rejoin));
+                self.membership.member_id = response.member_id.to_string();
+                return Ok(Err(MembershipStatus::Rejoin));
             }
             ErrorCode::InvalidSessionTimeout if self.session_ms < SESSION_TIMEOUT_MS_MAX => {
                 self.session_ms *= 2;
-                return Ok(Err(CoordinatorOutcome::Rejoin));
+                return Ok(Err(MembershipStatus::Rejoin));
             }
             ErrorCode::UnknownMemberId => {
                 if !self.is_held {
-                    self.membership.member.clear();
+                    self.membership.member_id.clear();
                 }
-                return Ok(Err(CoordinatorOutcome::UnknownMember));
+                return Ok(Err(MembershipStatus::UnknownMember));
             }
             error => return Err(AdminError::from_code(&self.group, error, None)),
         }
         self.membership =
-            GroupMembership { member: response.member_id.to_string(), generation: response.generation_id };
+            MemberGeneration { member_id: response.member_id.to_string(), generation: response.generation_id };
         let subscription = |metadata| decode_subscription(metadata).unwrap_or_default();
         let members = response.members.into_iter();
         Ok(Ok(members.map(|member| (member.member_id.to_string(), subscription(member.metadata))).collect()))
@@ -195,75 +200,75 @@ impl LockMember {
     /// Gets the assignment, or sends it as the leader. Returns whether this member has its partitions.
     fn sync(
         &self,
-        members: &[(String, Subscription)],
-        to: BrokerId,
+        members: &[(String, ConsumerSubscription)],
+        coordinator: BrokerId,
         transport: &mut dyn Transport,
-    ) -> Result<Result<bool, CoordinatorOutcome>, AdminError> {
-        let assignment = |(member, given): (&str, TopicPartitionList)| {
-            let assignment = SyncGroupRequestAssignment::default().with_member_id(text(member));
-            assignment.with_assignment(encode_assignment(&given))
+    ) -> Result<Result<bool, MembershipStatus>, AdminError> {
+        let assignment = |(member, assigned): (&str, TopicPartitionList)| {
+            let assignment = SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
+            assignment.with_assignment(encode_assignment(&assigned))
         };
         let request = SyncGroupRequest::default()
             .with_group_id(group_id(&self.group))
             .with_generation_id(self.membership.generation)
-            .with_member_id(text(&self.membership.member))
-            .with_protocol_type(Some(text(PROTOCOL_TYPE)))
-            .with_protocol_name(Some(text(PROTOCOL)))
+            .with_member_id(str_bytes(&self.membership.member_id))
+            .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
+            .with_protocol_name(Some(str_bytes(PROTOCOL)))
             .with_assignments(assign_topics(members).into_iter().map(assignment).collect());
-        let response = send_request!(transport, RequestTarget::Coordinator(to), SyncGroup, request)?;
+        let response = send_request!(transport, RequestTarget::Coordinator(coordinator), SyncGroup, request)?;
         Ok(match self.classify_error(response.error_code)? {
-            CoordinatorOutcome::Done => {
-                Ok(decode_assignment(response.assignment).is_some_and(|given| !given.is_empty()))
+            MembershipStatus::Done => {
+                Ok(decode_assignment(response.assignment).is_some_and(|assigned| !assigned.is_empty()))
             }
             outcome => Err(outcome),
         })
     }
 
-    fn heartbeat(&self, to: BrokerId, transport: &mut dyn Transport) -> Result<CoordinatorOutcome, AdminError> {
+    fn heartbeat(&self, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<MembershipStatus, AdminError> {
         let request = HeartbeatRequest::default()
             .with_group_id(group_id(&self.group))
             .with_generation_id(self.membership.generation)
-            .with_member_id(text(&self.membership.member));
-        match transport.send_best_effort(RequestTarget::Coordinator(to), Request::Heartbeat(request)) {
+            .with_member_id(str_bytes(&self.membership.member_id));
+        match transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::Heartbeat(request)) {
             Ok(Response::Heartbeat(response)) => self.classify_error(response.error_code),
             Ok(_) => Err(AdminError::new("the answer to Heartbeat is of another kind")),
             Err(reason) => Err(AdminError::no_response(reason)),
         }
     }
 
-    fn classify_error(&self, code: i16) -> Result<CoordinatorOutcome, AdminError> {
+    fn classify_error(&self, code: i16) -> Result<MembershipStatus, AdminError> {
         match ErrorCode::from_code(code) {
-            ErrorCode::None => Ok(CoordinatorOutcome::Done),
-            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => Ok(CoordinatorOutcome::Rejoin),
-            ErrorCode::UnknownMemberId => Ok(CoordinatorOutcome::UnknownMember),
+            ErrorCode::None => Ok(MembershipStatus::Done),
+            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => Ok(MembershipStatus::Rejoin),
+            ErrorCode::UnknownMemberId => Ok(MembershipStatus::UnknownMember),
             error => Err(AdminError::from_code(&self.group, error, None)),
         }
     }
 
     /// Leaves the group, so that no timeout is needed.
-    fn leave(&self, to: BrokerId, transport: &mut dyn Transport) {
-        let member = text(&self.membership.member);
+    fn leave(&self, coordinator: BrokerId, transport: &mut dyn Transport) {
+        let member = str_bytes(&self.membership.member_id);
         let request = LeaveGroupRequest::default()
             .with_group_id(group_id(&self.group))
             .with_members(vec![MemberIdentity::default().with_member_id(member)]);
-        let _ = transport.send_best_effort(RequestTarget::Coordinator(to), Request::LeaveGroup(request));
+        let _ = transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::LeaveGroup(request));
     }
 }
 
-/// Assigns each member all its partitions, or none. Members with a claim come first, then the others by their ids.
-fn assign_topics(members: &[(String, Subscription)]) -> BTreeMap<&str, TopicPartitionList> {
-    let mut order: Vec<&(String, Subscription)> = members.iter().collect();
+/// Assigns each member all its partitions, or none. Members that hold a lock come first, then the others by their ids.
+fn assign_topics(members: &[(String, ConsumerSubscription)]) -> BTreeMap<&str, TopicPartitionList> {
+    let mut order: Vec<&(String, ConsumerSubscription)> = members.iter().collect();
     order.sort_by_key(|(id, subscription)| (subscription.generation < 0, subscription.generation, id));
     let mut taken: BTreeSet<&str> = BTreeSet::new();
-    let mut given = BTreeMap::new();
+    let mut assigned = BTreeMap::new();
     for (id, subscription) in order {
         let is_free = !subscription.topics.iter().any(|topic| taken.contains(topic.as_str()));
         if is_free {
             taken.extend(subscription.topics.iter().map(String::as_str));
         }
-        given.insert(id.as_str(), if is_free { subscription.owned.clone() } else { Vec::new() });
+        assigned.insert(id.as_str(), if is_free { subscription.owned.clone() } else { Vec::new() });
     }
-    given
+    assigned
 }
 
 #[cfg(test)]
@@ -275,11 +280,11 @@ mod tests {
         let member = |id: &str, generation: i32, topics: &[&str]| {
             let owned = topics.iter().map(|topic| ((*topic).to_owned(), 0)).collect();
             let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
-            (id.to_owned(), Subscription { topics, owned, generation })
+            (id.to_owned(), ConsumerSubscription { topics, owned, generation })
         };
-        let winners = |members: &[(String, Subscription)]| -> Vec<String> {
-            let given = assign_topics(members);
-            given.iter().filter(|(_, given)| !given.is_empty()).map(|(id, _)| (*id).to_owned()).collect()
+        let winners = |members: &[(String, ConsumerSubscription)]| -> Vec<String> {
+            let assigned = assign_topics(members);
+            assigned.iter().filter(|(_, assigned)| !assigned.is_empty()).map(|(id, _)| (*id).to_owned()).collect()
         };
         let (old, new) = (member("z", 3, &["orders"]), member("a", -1, &["orders", "payments"]));
         assert_eq!(winners(&[new.clone(), old.clone()]), ["z"], "who has it keeps it");

@@ -16,9 +16,9 @@ mod throttle;
 pub(super) use progress::list;
 pub use reassigner::{Reassigner, ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner};
 
-use super::{AdminError, Transport, broker_id, metadata, partitions, pluralize, with_retries};
+use super::{AdminError, Transport, fetch_metadata, from_wire_id, partitions, pluralize, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
-use kafkarium_command::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
+use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{Command, PartitionArg, ReassignCommand, Reply};
 use kafkarium_protocol::ids::BrokerId;
@@ -32,41 +32,42 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The reply to a command, and the work that remains.
 type StartedReassignment = (Reply, Option<Reassigner>);
 
-/// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the mover until it has
+/// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the reassigner until it has
 /// ended.
 pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<StartedReassignment> {
     let outcome = match command {
         Command::Reassign(ReassignCommand::Cancel { partitions }) => {
             with_retries(transport, |transport| cancel(partitions, transport))
         }
-        Command::Drain { who: subject, .. } if PlacementGoal::from_command(command).is_none() => {
+        Command::Drain { who: subject, .. } if ReassignmentGoal::from_command(command).is_none() => {
             Err(AdminError::new(format!("`{subject}`: name the brokers by their ids")))
         }
         _ => {
-            let (request, moving) = PlacementGoal::from_command(command)?;
+            let (request, moving) = ReassignmentGoal::from_command(command)?;
             let is_plain = moving.throttle.is_none() && moving.batch.is_none();
             // They would slow the new moves, and perhaps no later command finds them.
             let left = if moving.plan { None } else { remove_stale_throttles(transport) };
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
-                    let (placement, moves) = plan_moves(&request, true, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&placement);
+                    let (layout, moves) = plan_moves(&request, true, transport)?;
+                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
                     Ok((Reply::with_data(plan.to_text(), plan.to_json()), None))
                 }
-                PlacementGoal::Explicit { partitions, to } if is_plain => {
+                ReassignmentGoal::Explicit { partitions, to } if is_plain => {
                     Ok((partitions::reassign(partitions, Some(&to.to_vec()), transport)?, None))
                 }
-                PlacementGoal::Drain { brokers, only_leaders } => {
-                    let (placement, moves) = plan_moves(&request, false, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&placement);
-                    Drain { brokers, only_leaders: *only_leaders, waits: is_plain }.start(&placement, plan, transport)
+                ReassignmentGoal::Drain { brokers, only_leaders } => {
+                    let (layout, moves) = plan_moves(&request, false, transport)?;
+                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
+                    BrokerDrain { brokers, only_leaders: *only_leaders, waits: is_plain }
+                        .start(&layout, plan, transport)
                 }
                 _ => {
-                    let is_old = matches!(request, PlacementGoal::Spread { over: Some(_), .. });
-                    let (placement, moves) = plan_moves(&request, !is_old, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&placement);
-                    if let PlacementGoal::Spread { topics, over: None } = &request {
-                        elect_preferred_leaders(&placement, topics, transport);
+                    let is_old = matches!(request, ReassignmentGoal::Spread { over: Some(_), .. });
+                    let (layout, moves) = plan_moves(&request, !is_old, transport)?;
+                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
+                    if let ReassignmentGoal::Spread { topics, over: None } = &request {
+                        elect_preferred_leaders(&layout, topics, transport);
                     }
                     let reassigner =
                         if plan.moves.is_empty() { None } else { Some(Reassigner::new(&plan).try_poll(transport)?) };
@@ -92,34 +93,35 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
         topics => Some(format!("The brokers' throttle for {} holds for this, too.", topics.join(", "))),
     };
     let rejections = known.rejection_summary();
-    let notes: Vec<&str> = known.obstacles().iter().chain(&throttle).chain(&rejections).map(String::as_str).collect();
+    let warnings: Vec<&str> =
+        known.obstacles().iter().chain(&throttle).chain(&rejections).map(String::as_str).collect();
     let reply = match reply {
-        reply if notes.is_empty() => reply,
-        Reply::Done { text, .. } if rejections.is_some() => Reply::failed(format!("{text} {}", notes.join(" "))),
-        Reply::Done { text, data, .. } => Reply::with_data(format!("{text} {}", notes.join(" ")), data),
+        reply if warnings.is_empty() => reply,
+        Reply::Done { text, .. } if rejections.is_some() => Reply::failed(format!("{text} {}", warnings.join(" "))),
+        Reply::Done { text, data, .. } => Reply::with_data(format!("{text} {}", warnings.join(" ")), data),
         failed @ Reply::Failed { .. } => failed,
     };
     (reply, reassigner)
 }
 
 /// The current replicas of the cluster, without sizes.
-fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterLayout, AdminError> {
+fn fetch_layout(transport: &mut dyn Transport) -> Result<ClusterPlacement, AdminError> {
     let mut leaving: BTreeMap<PartitionArg, Vec<BrokerId>> = BTreeMap::new();
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
-            leaving.insert(partition, part.removing_replicas.into_iter().map(broker_id).collect());
+            leaving.insert(partition, part.removing_replicas.into_iter().map(from_wire_id).collect());
         }
     }
-    let found = metadata(None, transport)?;
+    let found = fetch_metadata(None, transport)?;
     let placed = |name: &str, part: MetadataResponsePartition| {
         let partition = PartitionArg { topic: name.to_owned(), partition: part.partition_index };
         let leaves = leaving.get(&partition).map_or(&[][..], Vec::as_slice);
-        let replicas = part.replica_nodes.into_iter().map(broker_id).filter(|replica| !leaves.contains(replica));
-        let in_sync = part.isr_nodes.into_iter().map(broker_id).filter(|replica| !leaves.contains(replica));
-        let leader = Some(broker_id(part.leader_id)).filter(|leader| leader.0 >= 0);
+        let replica_ids = part.replica_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
+        let in_sync = part.isr_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
+        let leader = Some(from_wire_id(part.leader_id)).filter(|leader| leader.0 >= 0);
         PartitionPlacement {
-            replicas: replicas.collect(),
+            replicas: replica_ids.collect(),
             in_sync: in_sync.collect(),
             leader,
             size_bytes: None,
@@ -133,18 +135,18 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterLayout, Admin
     }
     partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
-    let brokers = brokers.map(|broker| (broker_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
-    Ok(ClusterLayout { brokers: brokers.collect(), partitions })
+    let brokers = brokers.map(|broker| (from_wire_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
+    Ok(ClusterPlacement { brokers: brokers.collect(), partitions })
 }
 
 /// The moves for a command, with the sizes of the partitions if requested.
 fn plan_moves(
-    request: &PlacementGoal<'_>,
+    goal: &ReassignmentGoal<'_>,
     with_sizes: bool,
     transport: &mut dyn Transport,
-) -> Result<(ClusterLayout, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
-    let placement = fetch_placement(transport)?;
-    let mut moves = placement.plan(request).map_err(AdminError::new)?;
+) -> Result<(ClusterPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
+    let layout = fetch_layout(transport)?;
+    let mut moves = layout.plan_moves(goal).map_err(AdminError::new)?;
     if with_sizes {
         let leaders = moves.iter().filter(|planned| planned.added_replicas().next().is_some());
         let wanted = leaders.filter_map(|planned| Some((planned.current.leader?, planned.current.partition.clone())));
@@ -155,7 +157,7 @@ fn plan_moves(
                 leader.and_then(|leader| sizes.get(&(leader, planned.current.partition.clone())).copied());
         }
     }
-    Ok((placement, moves))
+    Ok((layout, moves))
 }
 
 /// Removes throttles that an earlier move has left, and reports it.
@@ -184,39 +186,39 @@ pub fn stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
     Some(format!("an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` removes them"))
 }
 
-/// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a mover.
-fn elect_preferred_leaders(placement: &ClusterLayout, topics: &[String], transport: &mut dyn Transport) {
-    let is_late = |held: &&PartitionPlacement| {
+/// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a reassigner.
+fn elect_preferred_leaders(layout: &ClusterPlacement, topics: &[String], transport: &mut dyn Transport) {
+    let is_misplaced = |held: &&PartitionPlacement| {
         let preferred = held.replicas.first();
         held.leader.is_some()
             && held.leader.as_ref() != preferred
             && preferred.is_some_and(|preferred| held.in_sync.contains(preferred))
             && (topics.is_empty() || topics.contains(&held.partition.topic))
     };
-    let late: Vec<PartitionArg> =
-        placement.partitions.iter().filter(is_late).map(|held| held.partition.clone()).collect();
-    if !late.is_empty() {
-        let _ = partitions::elect(&late, partitions::PREFERRED, transport);
+    let misplaced: Vec<PartitionArg> =
+        layout.partitions.iter().filter(is_misplaced).map(|held| held.partition.clone()).collect();
+    if !misplaced.is_empty() {
+        let _ = partitions::elect(&misplaced, partitions::PREFERRED, transport);
     }
 }
 
 /// The reply after moves have begun.
-fn started_reply(request: &PlacementGoal<'_>, plan: &ReassignmentPlan) -> Reply {
+fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply {
     let moving = plan.moves.len();
-    if let PlacementGoal::Spread { topics, over: Some(to) } = request {
+    if let ReassignmentGoal::Spread { topics, over: Some(to) } = goal {
         let to: BTreeSet<BrokerId> = to.iter().copied().collect();
         let (what, to) = (topics.join(", "), to.into_iter().collect::<Vec<_>>());
         let message = match moving {
             0 => format!("{what}: spread evenly over {} already.", join_ids(&to)),
-            moving => format!("{what}: {} moving, spread over {}.", partitions_are(moving), join_ids(&to)),
+            moving => format!("{what}: {} moving, spread over {}.", format_partitions_are(moving), join_ids(&to)),
         };
         let to: Vec<i32> = to.iter().map(|id| id.0).collect();
         return Reply::with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
     }
-    let sentence = match (moving, request) {
-        (0, PlacementGoal::Spread { .. }) => "Spread evenly already: nothing has to move.".to_owned(),
-        (0, PlacementGoal::ReplicationFactor { topic, count }) => {
-            format!("{topic} has {} of each partition already.", replicas(*count))
+    let sentence = match (moving, goal) {
+        (0, ReassignmentGoal::Spread { .. }) => "Spread evenly already: nothing has to move.".to_owned(),
+        (0, ReassignmentGoal::ReplicationFactor { topic, count }) => {
+            format!("{topic} has {} of each partition already.", format_replica_count(*count))
         }
         (0, _) => "Nothing has to move.".to_owned(),
         _ => format!("{} `reassign list` shows how far they are.", plan.summary()[0]),
@@ -224,7 +226,7 @@ fn started_reply(request: &PlacementGoal<'_>, plan: &ReassignmentPlan) -> Reply 
     Reply::with_data(sentence, json!({"moving": moving, "bytes": plan.copied_bytes()}))
 }
 
-fn replicas(number: usize) -> String {
+fn format_replica_count(number: usize) -> String {
     pluralize(number, "replica")
 }
 
@@ -245,37 +247,37 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.
-struct Drain<'a> {
+struct BrokerDrain<'a> {
     brokers: &'a [BrokerId],
     only_leaders: bool,
     /// Whether the reply waits for the replicas too, as long as there is time.
     waits: bool,
 }
 
-impl Drain<'_> {
+impl BrokerDrain<'_> {
     fn start(
         &self,
-        placement: &ClusterLayout,
+        layout: &ClusterPlacement,
         plan: ReassignmentPlan,
         transport: &mut dyn Transport,
     ) -> Result<StartedReassignment, AdminError> {
-        if plan.batch < plan.moves.len() {
+        if plan.batch_size < plan.moves.len() {
             // All leaders move at once; the replicas then move in batches.
-            let leaders = placement
-                .plan(&PlacementGoal::Drain { brokers: self.brokers, only_leaders: true })
+            let leaders = layout
+                .plan_moves(&ReassignmentGoal::Drain { brokers: self.brokers, only_leaders: true })
                 .map_err(AdminError::new)?;
             let moves: Vec<_> = leaders.iter().map(|one| (&one.current.partition, Some(one.to.as_slice()))).collect();
             if !moves.is_empty() {
                 partitions::alter_reassignments(&moves, transport)?;
             }
-            self.move_leaders_away(placement, transport);
+            self.move_leaders_away(layout, transport);
         }
         let mut reassigner =
             if plan.moves.is_empty() { None } else { Some(Reassigner::new(&plan).try_poll(transport)?) };
-        self.move_leaders_away(placement, transport);
+        self.move_leaders_away(layout, transport);
         let is_touched =
             |held: &&PartitionPlacement| held.replicas.iter().any(|replica| self.brokers.contains(replica));
-        let touched = placement.partitions.iter().filter(is_touched).count();
+        let touched = layout.partitions.iter().filter(is_touched).count();
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
         let (reply, is_over) = self.await_progress((moved, touched - moved), transport)?;
@@ -286,9 +288,9 @@ impl Drain<'_> {
     }
 
     /// Elects the preferred leaders of their partitions, which are other brokers now.
-    fn move_leaders_away(&self, placement: &ClusterLayout, transport: &mut dyn Transport) {
+    fn move_leaders_away(&self, layout: &ClusterPlacement, transport: &mut dyn Transport) {
         let led =
-            placement.partitions.iter().filter(|held| held.leader.is_some_and(|leader| self.brokers.contains(&leader)));
+            layout.partitions.iter().filter(|held| held.leader.is_some_and(|leader| self.brokers.contains(&leader)));
         let led: Vec<PartitionArg> = led.map(|held| held.partition.clone()).collect();
         if !led.is_empty() {
             // Partitions without another possible leader are counted below.
@@ -304,13 +306,14 @@ impl Drain<'_> {
     ) -> Result<(Reply, bool), AdminError> {
         let (drained, (moved, kept)) = (self.brokers, planned);
         let (leads, copies) = loop {
-            let held = fetch_placement(transport)?;
+            let held = fetch_layout(transport)?;
             let is_led = |held: &&PartitionPlacement| held.leader.is_some_and(|leader| drained.contains(&leader));
             let leads = held.partitions.iter().filter(is_led).count();
             let in_progress = partitions::list_reassignments(transport)?;
             let parts = in_progress.iter().flat_map(|topic| &topic.partitions);
-            let copies =
-                parts.filter(|part| part.removing_replicas.iter().any(|id| drained.contains(&broker_id(*id)))).count();
+            let copies = parts
+                .filter(|part| part.removing_replicas.iter().any(|id| drained.contains(&from_wire_id(*id))))
+                .count();
             let is_settled = leads == 0 && (copies == 0 || !self.waits);
             if is_settled || !transport.wait(POLL_INTERVAL) {
                 break (leads, if self.waits { copies } else { moved });
@@ -326,13 +329,13 @@ impl Drain<'_> {
         if copies > 0 {
             text.push_str(&format!(
                 " {} still being copied to others: `reassign list` shows them.",
-                partitions_are(copies)
+                format_partitions_are(copies)
             ));
         } else if moved > 0 {
-            text.push_str(&format!(" {} copied to others.", partitions_were(moved)));
+            text.push_str(&format!(" {} copied to others.", format_partitions_were(moved)));
         }
         if kept > 0 && !self.only_leaders {
-            text.push_str(&format!(" {} here: there are no more brokers than replicas.", partitions_keep(kept)));
+            text.push_str(&format!(" {} here: there are no more brokers than replicas.", format_partitions_keep(kept)));
         }
         let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
         let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
@@ -340,15 +343,15 @@ impl Drain<'_> {
     }
 }
 
-fn partitions_are(number: usize) -> String {
+fn format_partitions_are(number: usize) -> String {
     format!("{} {}", pluralize(number, "partition"), if number == 1 { "is" } else { "are" })
 }
 
-fn partitions_were(number: usize) -> String {
+fn format_partitions_were(number: usize) -> String {
     format!("{} {}", pluralize(number, "partition"), if number == 1 { "was" } else { "were" })
 }
 
-fn partitions_keep(number: usize) -> String {
+fn format_partitions_keep(number: usize) -> String {
     format!(
         "{} {}",
         pluralize(number, "partition"),

@@ -23,19 +23,19 @@ use std::time::Duration;
 /// How long the growth of new replicas is measured.
 const MEASUREMENT_WINDOW: Duration = Duration::from_secs(1);
 
-/// After this long, a mover has started its next batch.
+/// After this long, a reassigner has started its next batch.
 pub(super) const BATCH_GAP: Duration = Duration::from_millis(2_500);
 
 /// Replicas: a broker and a partition.
-type ReplicaSet = BTreeSet<(BrokerId, PartitionArg)>;
+type ReplicaIds = BTreeSet<(BrokerId, PartitionArg)>;
 
 /// The size of replicas on their brokers, in bytes. Those that no broker reports are left out.
 pub(super) fn replica_sizes(
-    copies: &ReplicaSet,
+    replicas: &ReplicaIds,
     transport: &mut dyn Transport,
 ) -> BTreeMap<(BrokerId, PartitionArg), u64> {
     let mut of_broker: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
-    for (broker, partition) in copies {
+    for (broker, partition) in replicas {
         of_broker.entry(*broker).or_default().entry(&partition.topic).or_default().push(partition.partition);
     }
     let mut found = BTreeMap::new();
@@ -57,7 +57,7 @@ pub(super) fn replica_sizes(
 }
 
 /// A partition that moves.
-struct OngoingMove {
+struct OngoingReassignment {
     partition: PartitionArg,
     replicas: String,
     fields: Value,
@@ -65,7 +65,7 @@ struct OngoingMove {
     leader: Option<BrokerId>,
 }
 
-impl OngoingMove {
+impl OngoingReassignment {
     /// The bytes in its new replicas, now and at the end; `None` if that is unknown.
     fn copied_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
         let size = |broker: BrokerId| sizes.get(&(broker, self.partition.clone())).copied();
@@ -75,14 +75,14 @@ impl OngoingMove {
     }
 }
 
-fn ongoing_moves(transport: &mut dyn Transport) -> Result<Vec<OngoingMove>, AdminError> {
+fn ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingReassignment>, AdminError> {
     let mut all = Vec::new();
     for topic in &partitions::list_reassignments(transport)? {
         for part in &topic.partitions {
             let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
             let list = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
             let (adding, removing) = (format_ids(&part.adding_replicas), format_ids(&part.removing_replicas));
-            all.push(OngoingMove {
+            all.push(OngoingReassignment {
                 replicas: format!("replicas {} · adding {adding} · removing {removing}", format_ids(&part.replicas)),
                 fields: json!({
                     "partition": partition.to_string(),
@@ -98,20 +98,20 @@ fn ongoing_moves(transport: &mut dyn Transport) -> Result<Vec<OngoingMove>, Admi
     }
     let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
     if !names.is_empty() {
-        let leaders = topics::leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
+        let leaders = topics::partition_leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
         all.iter_mut().for_each(|moving| moving.leader = leaders.get(&moving.partition).copied());
     }
     Ok(all)
 }
 
 /// The reply without moves. Any throttles are leftovers.
-fn idle_reply(left: &throttle::ExistingThrottles, transport: &mut dyn Transport) -> Reply {
+fn idle_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Transport) -> Reply {
     let text = match () {
-        () if left.is_empty() => "no reassignment in progress".to_owned(),
+        () if stale.is_empty() => "no reassignment in progress".to_owned(),
         () if !transport.may_change() => {
             "no reassignment in progress; throttles of earlier reassignments are still set".to_owned()
         }
-        () => match throttle::remove(left, transport) {
+        () => match throttle::remove(stale, transport) {
             Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed".to_owned(),
             Err(error) => {
                 format!(
@@ -126,29 +126,29 @@ fn idle_reply(left: &throttle::ExistingThrottles, transport: &mut dyn Transport)
 
 /// Lists the moves in progress.
 pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let mut all = ongoing_moves(transport)?;
+    let mut all = ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
         let left = throttle::find(transport).unwrap_or_default();
         // With `--batch`, nothing moves for a moment between two batches.
         if !left.is_empty() && transport.wait(BATCH_GAP) {
-            all = ongoing_moves(transport)?;
+            all = ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
             return Ok(idle_reply(&left, transport));
         }
     }
-    let copies = all.iter().flat_map(|moving| {
+    let replicas = all.iter().flat_map(|moving| {
         moving.adding.iter().copied().chain(moving.leader).map(|broker| (broker, moving.partition.clone()))
     });
-    let copies: ReplicaSet = copies.collect();
+    let replicas: ReplicaIds = replicas.collect();
     let total = |sizes: &BTreeMap<_, _>| {
         let copied = all.iter().filter_map(|moving| moving.copied_bytes(sizes));
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
-    let before = replica_sizes(&copies, transport);
+    let before = replica_sizes(&replicas, transport);
     let now = if total(&before).1 > 0 && transport.wait(MEASUREMENT_WINDOW) {
-        replica_sizes(&copies, transport)
+        replica_sizes(&replicas, transport)
     } else {
         before.clone()
     };

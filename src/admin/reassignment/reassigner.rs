@@ -7,7 +7,7 @@
 //! Not here: threads and clocks, which the caller provides.
 
 use super::super::partitions::{self, RejectedMoves};
-use super::super::runner::{AdminOperation, OperationRunner};
+use super::super::runner::{AdminOperation, AdminRunner};
 use super::super::{AdminError, Transport, topics};
 use super::throttle::{self, AppliedThrottles, ThrottledMove};
 use kafkarium_client::{Client, Output, RequestResult};
@@ -31,7 +31,7 @@ const POLL_TIMEOUT_MS: u64 = 20_000;
 
 /// The state of a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum MoveState {
+enum PartitionMoveState {
     Pending,
     InProgress,
     /// It ended with other replicas, or the broker's metadata is not up to date yet.
@@ -78,11 +78,11 @@ impl fmt::Display for ReassignmentProgress {
 #[derive(Debug, Clone)]
 pub struct Reassigner {
     plan: Arc<ReassignmentPlan>,
-    states: Vec<MoveState>,
+    states: Vec<PartitionMoveState>,
     /// How many checks have to find no moves before throttles are removed; `None`: they are not its own.
     idle_polls_required: Option<u32>,
     idle_polls: u32,
-    others_move: bool,
+    has_other_moves: bool,
     failures: u32,
     /// The moves that the cluster refuses, and why.
     rejected: RejectedMoves,
@@ -99,18 +99,18 @@ fn same_brokers(one: &[BrokerId], other: &[BrokerId]) -> bool {
 }
 
 impl Reassigner {
-    /// A mover that has not started any move.
+    /// A reassigner that has not started any move.
     pub fn new(plan: &ReassignmentPlan) -> Reassigner {
         // If only leaders change, there is no copying to throttle.
         let plan =
             ReassignmentPlan { throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0), ..plan.clone() };
         let idle_polls_required = plan.throttle.map(|_| 0);
         Reassigner {
-            states: vec![MoveState::Pending; plan.moves.len()],
+            states: vec![PartitionMoveState::Pending; plan.moves.len()],
             plan: Arc::new(plan),
             idle_polls_required,
             idle_polls: 0,
-            others_move: false,
+            has_other_moves: false,
             failures: 0,
             rejected: RejectedMoves::new(),
             throttled: None,
@@ -119,9 +119,9 @@ impl Reassigner {
         }
     }
 
-    /// A mover without moves: it waits until all current moves have ended, and removes the throttles.
+    /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
     pub fn cleanup_only() -> Reassigner {
-        let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch: 1, obstacles: Vec::new() };
+        let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch_size: 1, obstacles: Vec::new() };
         Reassigner { idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL), ..Reassigner::new(&nothing) }
     }
 
@@ -131,12 +131,13 @@ impl Reassigner {
     }
 
     pub fn progress(&self) -> ReassignmentProgress {
-        let count =
-            |states_wanted: &[MoveState]| self.states.iter().filter(|state| states_wanted.contains(state)).count();
+        let count = |states_wanted: &[PartitionMoveState]| {
+            self.states.iter().filter(|state| states_wanted.contains(state)).count()
+        };
         ReassignmentProgress {
-            done: count(&[MoveState::Done]),
-            moving: count(&[MoveState::InProgress, MoveState::Unconfirmed]),
-            total: self.states.len() - count(&[MoveState::Cancelled, MoveState::TopicDeleted]),
+            done: count(&[PartitionMoveState::Done]),
+            moving: count(&[PartitionMoveState::InProgress, PartitionMoveState::Unconfirmed]),
+            total: self.states.len() - count(&[PartitionMoveState::Cancelled, PartitionMoveState::TopicDeleted]),
         }
     }
 
@@ -171,13 +172,13 @@ impl Reassigner {
     }
 
     /// Whether it only waits for moves of others.
-    pub fn is_watching(&self) -> bool {
+    pub fn is_watch_only(&self) -> bool {
         self.states.is_empty()
     }
 
     /// Whether the last check found moves of others.
     pub fn waits_for_others(&self) -> bool {
-        self.others_move
+        self.has_other_moves
     }
 
     /// Checks all moves, and takes the next step.
@@ -187,8 +188,8 @@ impl Reassigner {
 
     /// Starts no further moves.
     pub fn stop(&mut self) {
-        for state in self.states.iter_mut().filter(|state| **state == MoveState::Pending) {
-            *state = MoveState::Cancelled;
+        for state in self.states.iter_mut().filter(|state| **state == PartitionMoveState::Pending) {
+            *state = PartitionMoveState::Cancelled;
         }
     }
 
@@ -196,8 +197,8 @@ impl Reassigner {
         &self.plan.moves[index].current.partition
     }
 
-    fn indexes_in_state(&self, states_wanted: MoveState) -> Vec<usize> {
-        (0..self.states.len()).filter(|index| self.states[*index] == states_wanted).collect()
+    fn indexes_in_state(&self, wanted: PartitionMoveState) -> Vec<usize> {
+        (0..self.states.len()).filter(|index| self.states[*index] == wanted).collect()
     }
 
     /// Checks all moves, and takes the next step.
@@ -207,9 +208,9 @@ impl Reassigner {
         next.record_ended_moves(&in_progress, transport)?;
         let moving = next.progress().moving;
         let chosen: Vec<usize> = next
-            .indexes_in_state(MoveState::Pending)
+            .indexes_in_state(PartitionMoveState::Pending)
             .into_iter()
-            .take(next.plan.batch.saturating_sub(moving))
+            .take(next.plan.batch_size.saturating_sub(moving))
             .collect();
         if !chosen.is_empty() {
             next.start_moves(&chosen, moving == 0 && in_progress.is_empty(), transport)?;
@@ -226,33 +227,35 @@ impl Reassigner {
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
         let started: Vec<usize> = (0..self.states.len())
-            .filter(|index| matches!(self.states[*index], MoveState::InProgress | MoveState::Unconfirmed))
+            .filter(|index| {
+                matches!(self.states[*index], PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed)
+            })
             .collect();
         let ended: Vec<usize> =
             started.iter().copied().filter(|index| !in_progress.contains(self.partition(*index))).collect();
         if ended.is_empty() {
             return Ok(());
         }
-        let now = self.replicas(&ended, transport)?;
+        let now = self.current_replicas(&ended, transport)?;
         for index in ended {
             let replicas = now.get(self.partition(index));
             self.states[index] = match self.states[index] {
                 _ if replicas.is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) => {
-                    MoveState::Done
+                    PartitionMoveState::Done
                 }
-                MoveState::InProgress => MoveState::Unconfirmed,
-                _ if replicas.is_none() => MoveState::TopicDeleted,
-                _ => MoveState::Cancelled,
+                PartitionMoveState::InProgress => PartitionMoveState::Unconfirmed,
+                _ if replicas.is_none() => PartitionMoveState::TopicDeleted,
+                _ => PartitionMoveState::Cancelled,
             };
         }
-        if !started.is_empty() && started.iter().all(|index| self.states[*index] == MoveState::Cancelled) {
+        if !started.is_empty() && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled) {
             self.stop();
         }
         Ok(())
     }
 
     /// The current replicas of these partitions.
-    fn replicas(
+    fn current_replicas(
         &self,
         indexes: &[usize],
         transport: &mut dyn Transport,
@@ -261,18 +264,26 @@ impl Reassigner {
         topics::replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 
-    /// Starts some moves; `alone`: nothing else moves.
-    fn start_moves(&mut self, chosen: &[usize], alone: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
-        let known = self.replicas(chosen, transport)?;
+    /// Starts some moves; `is_only_move`: nothing else moves.
+    fn start_moves(
+        &mut self,
+        chosen: &[usize],
+        is_only_move: bool,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        let known = self.current_replicas(chosen, transport)?;
         let (chosen, deleted): (Vec<usize>, Vec<usize>) =
             chosen.iter().partition(|index| known.contains_key(self.partition(**index)));
-        deleted.iter().for_each(|index| self.states[*index] = MoveState::TopicDeleted);
+        deleted.iter().for_each(|index| self.states[*index] = PartitionMoveState::TopicDeleted);
         if chosen.is_empty() {
             return Ok(());
         }
         if let Some(rate) = self.plan.throttle {
-            let is_throttled = |state: &MoveState| {
-                matches!(state, MoveState::Pending | MoveState::InProgress | MoveState::Unconfirmed)
+            let is_throttled = |state: &PartitionMoveState| {
+                matches!(
+                    state,
+                    PartitionMoveState::Pending | PartitionMoveState::InProgress | PartitionMoveState::Unconfirmed
+                )
             };
             let moving = self.plan.moves.iter().zip(&self.states).filter(|(_, state)| is_throttled(state));
             let throttled = moving.map(|(planned, _)| ThrottledMove {
@@ -281,30 +292,30 @@ impl Reassigner {
                 to: &planned.to,
             });
             let throttled = throttled.collect::<Vec<_>>();
-            self.throttled = Some(throttle::set(rate, &throttled, alone, self.throttled.as_ref(), transport)?);
+            self.throttled = Some(throttle::set(rate, &throttled, is_only_move, self.throttled.as_ref(), transport)?);
         }
         let moves: Vec<_> =
             chosen.iter().map(|index| (self.partition(*index), Some(self.plan.moves[*index].to.as_slice()))).collect();
         let rejected = partitions::alter_reassignments(&moves, transport);
-        if rejected.is_err() && alone && self.plan.throttle.is_some() {
+        if rejected.is_err() && is_only_move && self.plan.throttle.is_some() {
             // The throttles are for moves that did not start.
             let _ = throttle::find(transport).and_then(|found| throttle::remove(&found, transport));
         }
         let rejected = rejected?;
         for index in chosen {
             let is_refused = rejected.contains_key(self.partition(index));
-            self.states[index] = if is_refused { MoveState::Rejected } else { MoveState::InProgress };
+            self.states[index] = if is_refused { PartitionMoveState::Rejected } else { PartitionMoveState::InProgress };
         }
         self.rejected.extend(rejected);
         Ok(())
     }
 
     /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need them as well.
-    fn finish(&mut self, others_move: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
-        self.others_move = others_move;
+    fn finish(&mut self, has_other_moves: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
+        self.has_other_moves = has_other_moves;
         if let Some(idle_polls_required) = self.idle_polls_required {
-            self.idle_polls = if others_move { 0 } else { self.idle_polls + 1 };
-            if others_move {
+            self.idle_polls = if has_other_moves { 0 } else { self.idle_polls + 1 };
+            if has_other_moves {
                 return Ok(());
             }
             let mut found = throttle::find(transport)?;
@@ -321,13 +332,16 @@ impl Reassigner {
             throttle::remove(&found, transport)?;
             self.removed_stale_throttles = self.throttled.is_none() && !found.is_empty();
         }
-        let done: Vec<PartitionArg> =
-            self.indexes_in_state(MoveState::Done).into_iter().map(|index| self.partition(index).clone()).collect();
+        let done: Vec<PartitionArg> = self
+            .indexes_in_state(PartitionMoveState::Done)
+            .into_iter()
+            .map(|index| self.partition(index).clone())
+            .collect();
         if !done.is_empty() {
             // Kafka elects the others later, when it checks for an imbalance.
             let _ = partitions::elect(&done, partitions::PREFERRED, transport);
         }
-        let was_cancelled = self.states.contains(&MoveState::Cancelled);
+        let was_cancelled = self.states.contains(&PartitionMoveState::Cancelled);
         self.outcome = Some(match self.rejection_summary() {
             Some(rejection_summary) => ReassignmentOutcome::Failed(rejection_summary),
             None if was_cancelled => ReassignmentOutcome::Cancelled,
@@ -357,15 +371,15 @@ impl AdminOperation for Reassigner {
 pub struct ReassignmentRunner {
     /// The state.
     pub reassigner: Reassigner,
-    runner: Option<OperationRunner<Reassigner>>,
-    next_ms: u64,
+    runner: Option<AdminRunner<Reassigner>>,
+    next_poll_ms: u64,
     last_request_id: u64,
 }
 
 impl ReassignmentRunner {
-    /// A machine that checks for the first time after a pause.
+    /// A runner that polls for the first time after a pause.
     pub fn new(reassigner: Reassigner, now_ms: u64) -> ReassignmentRunner {
-        ReassignmentRunner { reassigner, runner: None, next_ms: now_ms + POLL_INTERVAL_MS, last_request_id: 0 }
+        ReassignmentRunner { reassigner, runner: None, next_poll_ms: now_ms + POLL_INTERVAL_MS, last_request_id: 0 }
     }
 
     /// Whether it has ended.
@@ -381,15 +395,15 @@ impl ReassignmentRunner {
     }
 
     /// The time of the next check, in milliseconds; `None` during a check.
-    pub fn next_ms(&self) -> Option<u64> {
-        (self.runner.is_none() && !self.is_done()).then_some(self.next_ms)
+    pub fn next_poll_ms(&self) -> Option<u64> {
+        (self.runner.is_none() && !self.is_done()).then_some(self.next_poll_ms)
     }
 
     fn collect_result(&mut self, now_ms: u64) {
         let Some(mut runner) = self.runner.take_if(|runner| runner.reply.is_some()) else { return };
         self.last_request_id = runner.next_request_id();
         self.reassigner = runner.reply.take().expect("just seen");
-        self.next_ms = now_ms + POLL_INTERVAL_MS;
+        self.next_poll_ms = now_ms + POLL_INTERVAL_MS;
     }
 }
 
@@ -399,18 +413,18 @@ impl Client for ReassignmentRunner {
         if self.is_done() {
             return Output::default();
         }
-        if self.runner.is_none() && now_ms >= self.next_ms {
+        if self.runner.is_none() && now_ms >= self.next_poll_ms {
             self.runner =
-                Some(OperationRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
+                Some(AdminRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
         }
         let Some(runner) = &mut self.runner else {
             let mut output = Output::default();
-            output.wake_at(self.next_ms);
+            output.wake_at(self.next_poll_ms);
             return output;
         };
         let mut output = runner.poll(now_ms);
         self.collect_result(now_ms);
-        if let Some(next_ms) = self.next_ms() {
+        if let Some(next_ms) = self.next_poll_ms() {
             output.wake_at(next_ms);
         }
         output

@@ -32,9 +32,9 @@ struct FakeCluster {
     settings: BTreeMap<(i8, String, String), String>,
     may_change: bool,
     /// Partitions that it refuses to move.
-    refuses: Vec<i32>,
+    rejected_partitions: Vec<i32>,
     /// The most moves at once so far.
-    most_at_once: usize,
+    max_concurrent: usize,
     waits: u32,
 }
 
@@ -46,8 +46,8 @@ impl FakeCluster {
             partitions,
             settings: BTreeMap::new(),
             may_change: true,
-            refuses: Vec::new(),
-            most_at_once: 0,
+            rejected_partitions: Vec::new(),
+            max_concurrent: 0,
             waits: 0,
         }
     }
@@ -101,7 +101,7 @@ impl FakeCluster {
 
     fn reassign(&mut self, request: &m::AlterPartitionReassignmentsRequest) -> Response {
         let requested = request.topics.iter().flat_map(|topic| &topic.partitions);
-        for part in requested.filter(|part| !self.refuses.contains(&part.partition_index)) {
+        for part in requested.filter(|part| !self.rejected_partitions.contains(&part.partition_index)) {
             let position = &mut self.partitions[usize::try_from(part.partition_index).expect("positive")];
             position.1 = part.replicas.as_ref().map(|to| to.iter().map(|id| id.0).collect());
             // Without new replicas it is done at once.
@@ -111,18 +111,18 @@ impl FakeCluster {
                 .into_iter()
                 .for_each(|to| position.0 = to);
         }
-        self.most_at_once = self.most_at_once.max(self.moving().len());
+        self.max_concurrent = self.max_concurrent.max(self.moving().len());
         let refused = |index: &i32| {
             let part = ReassignablePartitionResponse::default().with_partition_index(*index);
             part.with_error_code(ErrorCode::InvalidReplicaAssignment.code())
         };
         let topic = ReassignableTopicResponse::default().with_name(topic_name("orders"));
-        let topic = topic.with_partitions(self.refuses.iter().map(refused).collect());
+        let topic = topic.with_partitions(self.rejected_partitions.iter().map(refused).collect());
         let response = m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
         Response::AlterPartitionReassignments(response)
     }
 
-    fn alter(&mut self, request: &m::IncrementalAlterConfigsRequest) -> Response {
+    fn alter_configs(&mut self, request: &m::IncrementalAlterConfigsRequest) -> Response {
         for resource in &request.resources {
             for config in &resource.configs {
                 let key = (resource.resource_type, resource.resource_name.to_string(), config.name.to_string());
@@ -135,7 +135,7 @@ impl FakeCluster {
         Response::IncrementalAlterConfigs(m::IncrementalAlterConfigsResponse::default())
     }
 
-    fn describe(&self, request: &m::DescribeConfigsRequest) -> Response {
+    fn describe_configs(&self, request: &m::DescribeConfigsRequest) -> Response {
         let result = |requested: &m::describe_configs_request::DescribeConfigsResource| {
             let (kind, name) = (requested.resource_type, requested.resource_name.to_string());
             let own = self.settings.iter().filter(|((of, on, _), _)| *of == kind && *on == name);
@@ -153,7 +153,7 @@ impl FakeCluster {
     }
 
     /// A new replica has a quarter of its data at the first check, and half at the next.
-    fn sizes(&self, broker: i32) -> Response {
+    fn describe_log_dirs(&self, broker: i32) -> Response {
         let parts = self.partitions.iter().zip(0..).filter_map(|((now, to), index)| {
             let is_new = to.as_ref().is_some_and(|to| to.contains(&broker));
             let size = match now.contains(&broker) {
@@ -169,7 +169,7 @@ impl FakeCluster {
         Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
     }
 
-    fn begin(&mut self, line: &str) -> (String, Option<Reassigner>) {
+    fn start_command(&mut self, line: &str) -> (String, Option<Reassigner>) {
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         match start(&command, self).expect("it moves") {
             (Reply::Done { text, .. }, rest) => (text, rest),
@@ -190,11 +190,11 @@ impl Transport for FakeCluster {
             Request::Metadata(_) => self.metadata(),
             Request::ListPartitionReassignments(_) => self.list_reassignments(),
             Request::AlterPartitionReassignments(request) => self.reassign(request),
-            Request::IncrementalAlterConfigs(request) => self.alter(request),
-            Request::DescribeConfigs(request) => self.describe(request),
+            Request::IncrementalAlterConfigs(request) => self.alter_configs(request),
+            Request::DescribeConfigs(request) => self.describe_configs(request),
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
-                RequestTarget::Broker(broker) => self.sizes(broker.0),
+                RequestTarget::Broker(broker) => self.describe_log_dirs(broker.0),
                 _ => return Err(RequestError::connection("only a single broker reports sizes")),
             },
             other => return Err(RequestError::connection(format!("{other:?}"))),
@@ -212,9 +212,9 @@ impl Transport for FakeCluster {
 }
 
 #[test]
-fn so_many_move_at_once_and_throttles_go_with_the_last() {
+fn moves_run_in_batches_and_throttles_are_removed_after_the_last() {
     let mut fake = FakeCluster::new(4, 6);
-    let (text, rest) = fake.begin("topic replicate orders 3 --batch 2 --throttle 1MB/s");
+    let (text, rest) = fake.start_command("topic replicate orders 3 --batch 2 --throttle 1MB/s");
     assert!(text.starts_with("6 partitions move: 6 new replicas, 24.0 MB to copy."), "{text}");
     let throttles = fake.throttles();
     assert!(throttles.contains(&"3 leader.replication.throttled.rate=1000000".to_owned()), "{throttles:?}");
@@ -227,35 +227,36 @@ fn so_many_move_at_once_and_throttles_go_with_the_last() {
         assert_eq!(reassigner.progress().done, done);
     }
     reassigner = reassigner.poll(&mut fake);
-    assert_eq!((reassigner.outcome, fake.most_at_once), (Some(ReassignmentOutcome::Done), 2));
+    assert_eq!((reassigner.outcome, fake.max_concurrent), (Some(ReassignmentOutcome::Done), 2));
     assert_eq!(fake.throttles(), [""; 0]);
-    assert_eq!(fake.begin("topic replicate orders 3").0, "orders has 3 replicas of each partition already.");
+    assert_eq!(fake.start_command("topic replicate orders 3").0, "orders has 3 replicas of each partition already.");
 }
 
 #[test]
 fn a_cancelled_move_is_not_started_again() {
     let mut fake = FakeCluster::new(4, 6);
-    let mut reassigner = fake.begin("topic replicate orders 3 --batch 2 --throttle 1MB/s").1.expect("four wait");
+    let mut reassigner =
+        fake.start_command("topic replicate orders 3 --batch 2 --throttle 1MB/s").1.expect("four wait");
     // A cancelled one: the others continue.
     let first = fake.moving()[0];
-    fake.begin(&format!("reassign cancel orders-{first}"));
+    fake.start_command(&format!("reassign cancel orders-{first}"));
     for _ in 0..3 {
         reassigner = reassigner.poll(&mut fake);
     }
     assert_eq!((fake.moving().len(), reassigner.progress().total), (2, 5));
-    let (text, rest) = fake.begin("reassign cancel");
+    let (text, rest) = fake.start_command("reassign cancel");
     assert!(text.contains("called off"), "{text}");
     for _ in 0..3 {
         reassigner = reassigner.poll(&mut fake);
     }
     assert_eq!((reassigner.outcome, fake.moving().len()), (Some(ReassignmentOutcome::Cancelled), 0));
     assert!(fake.partitions.iter().all(|(now, _)| *now == [1, 2]), "everything is where it was");
-    let mut tidying = rest.expect("throttles are looked for");
-    while tidying.outcome.is_none() {
-        tidying = tidying.poll(&mut fake);
+    let mut cleanup = rest.expect("throttles are looked for");
+    while cleanup.outcome.is_none() {
+        cleanup = cleanup.poll(&mut fake);
     }
     assert_eq!(fake.throttles(), [""; 0]);
-    assert_eq!(fake.begin("reassign cancel").0, "no reassignment in progress");
+    assert_eq!(fake.start_command("reassign cancel").0, "no reassignment in progress");
 }
 
 #[test]
@@ -265,7 +266,7 @@ fn listing_removes_stale_throttles() {
         _ => panic!("failed"),
     };
     let mut fake = FakeCluster::new(3, 2);
-    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
     assert!(list(&mut fake).contains("orders-0 · replicas 1,2,3 · adding 3 · removing none · 2.0 MB of 4.0 MB copied"));
     (0..2).for_each(|_| fake.complete_first_move());
     fake.may_change = false;
@@ -287,11 +288,11 @@ fn listing_removes_stale_throttles() {
 #[test]
 fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
     let mut fake = FakeCluster::new(4, 2);
-    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
     (0..2).for_each(|_| fake.complete_first_move());
     assert!(fake.moving().is_empty() && !fake.throttles().is_empty(), "nobody saw the end");
     fake.waits = 0;
-    let (text, _) = fake.begin("drain 1");
+    let (text, _) = fake.start_command("drain 1");
     assert!(text.contains("An earlier move had left its throttles"), "{text}");
     assert_eq!((fake.moving().len(), fake.throttles().len()), (2, 0), "a move without a throttle has none");
 }
@@ -304,13 +305,13 @@ fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<Reassig
 }
 
 #[test]
-fn what_is_refused_leaves_no_throttle_and_hides_nothing_that_moves() {
+fn a_rejected_move_leaves_no_throttle_and_other_moves_are_reported() {
     let mut fake = FakeCluster::new(4, 3);
-    fake.refuses = vec![0, 1, 2];
+    fake.rejected_partitions = vec![0, 1, 2];
     let (reason, rest) = expect_failure(&mut fake, "topic replicate orders 3 --throttle 1MB/s");
     assert!(reason.contains("orders-0: INVALID_REPLICA_ASSIGNMENT") && rest.is_none(), "{reason}");
     assert_eq!(fake.throttles(), [""; 0]);
-    fake.refuses = vec![1];
+    fake.rejected_partitions = vec![1];
     let (reason, rest) = expect_failure(&mut fake, "topic replicate orders 3 --throttle 1MB/s");
     assert!(reason.contains("3 partitions move") && reason.contains("Refused: orders-1: "), "{reason}");
     let mut reassigner = rest.expect("two move");
@@ -335,7 +336,7 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
         permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
     ]);
     let before = fake.throttles();
-    let (text, rest) = fake.begin("topic replicate orders 3 --throttle 2MB/s --batch 1");
+    let (text, rest) = fake.start_command("topic replicate orders 3 --throttle 2MB/s --batch 1");
     assert!(text.ends_with("The brokers' throttle for orders holds for this, too."), "{text}");
     assert_eq!(fake.throttles(), before);
     fake.complete_first_move();
@@ -345,7 +346,7 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
     // Without rates it has no effect, and those of a move belong to the move.
     fake.settings.retain(|(kind, ..), _| *kind == 2);
     let before = fake.throttles();
-    let mut reassigner = fake.begin("topic replicate orders 2 --throttle 2MB/s").1.expect("it moves");
+    let mut reassigner = fake.start_command("topic replicate orders 2 --throttle 2MB/s").1.expect("it moves");
     (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
     assert_eq!((reassigner.outcome, fake.throttles()), (Some(ReassignmentOutcome::Done), before));
 }
@@ -353,7 +354,7 @@ fn a_permanent_throttle_applies_to_moves_and_stays() {
 #[test]
 fn a_broker_that_is_down_at_the_end_is_named_for_it_keeps_its_throttle() {
     let mut fake = FakeCluster::new(4, 1);
-    let mut reassigner = fake.begin("topic replicate orders 3 --throttle 2MB/s").1.expect("it moves");
+    let mut reassigner = fake.start_command("topic replicate orders 3 --throttle 2MB/s").1.expect("it moves");
     fake.complete_first_move();
     fake.brokers = 3;
     (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
@@ -367,30 +368,30 @@ fn a_broker_that_is_down_at_the_end_is_named_for_it_keeps_its_throttle() {
 fn a_plan_reports_what_blocks_it() {
     let mut fake = FakeCluster::new(2, 1);
     fake.partitions[0].0 = vec![1, 3];
-    let text = |fake: &mut FakeCluster, line: &str| fake.begin(line).0;
+    let text = |fake: &mut FakeCluster, line: &str| fake.start_command(line).0;
     assert!(text(&mut fake, "reassign start orders-0 --to 2,3 --plan").contains("1 new replica"));
     fake.partitions.push((vec![1, 2], None));
     let output = text(&mut fake, "reassign start orders-1 --to 1,3 --plan");
     assert!(output.contains("Broker 3 does not run: 1 replica waits for it."), "{output}");
-    let (output, rest) = fake.begin("reassign start orders-1 --to 1,3 --batch 1");
+    let (output, rest) = fake.start_command("reassign start orders-1 --to 1,3 --batch 1");
     assert!(output.ends_with("1 replica waits for it.") && rest.is_some(), "{output}");
     let listed = match super::list(&mut fake) {
         Ok(Reply::Done { text, .. }) => text,
         _ => panic!("failed"),
     };
     assert!(listed.contains("waits for broker 3, which does not run"), "{listed}");
-    for (line, why) in [
+    for (line, reason) in [
         ("reassign start orders-0 --to 1,9 --plan", "there is no broker 9"),
         ("reassign start orders-0 --to 1,1 --plan", "broker 1 is named twice: it can hold one copy"),
     ] {
-        assert_eq!(expect_failure(&mut fake, line).0, why);
+        assert_eq!(expect_failure(&mut fake, line).0, reason);
     }
 }
 
 #[test]
 fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
     let mut fake = FakeCluster::new(3, 1);
-    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
     let mut watching = Reassigner::watch_only();
     for _ in 0..10 {
         watching = watching.poll(&mut fake);
@@ -406,13 +407,13 @@ fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
 #[test]
 fn a_plan_moves_nothing_and_a_drain_moves_leaders_before_replica_batches() {
     let mut fake = FakeCluster::new(4, 4);
-    let (text, rest) = fake.begin("drain 1 --plan --throttle 1MB/s");
+    let (text, rest) = fake.start_command("drain 1 --plan --throttle 1MB/s");
     assert!(
         text.contains("4 new replicas, 16.0 MB to copy") && text.contains("orders-3 · replicas 1,2 → 2,"),
         "{text}"
     );
     assert!(rest.is_none() && fake.moving().is_empty() && fake.throttles().is_empty());
-    let (_, rest) = fake.begin("drain 1 --batch 1");
+    let (_, rest) = fake.start_command("drain 1 --batch 1");
     assert_eq!((fake.moving().len(), rest.expect("three wait").progress().total), (1, 4));
     assert!(fake.partitions.iter().all(|(now, _)| now[0] == 2), "{:?}", fake.partitions);
 }

@@ -7,12 +7,12 @@
 //!
 //! Not here: when all moves have ended (`reassigner`).
 
-use super::super::{AdminError, Transport, configs, metadata, partitions, send_request};
+use super::super::{AdminError, Transport, configs, fetch_metadata, partitions, send_request};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
-use kafkarium_command::values::Setting;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{ConfigEntity, PartitionArg};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ const RATE_CONFIGS: [&str; 2] = ["leader.replication.throttled.rate", "follower.
 const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 /// All replicas of a topic.
-const ALL: &str = "*";
+const ALL_REPLICAS: &str = "*";
 /// The most topics in one request.
 const TOPICS_PER_REQUEST: usize = 500;
 
@@ -34,27 +34,27 @@ pub(super) struct ThrottledMove<'a> {
 
 /// Throttles that are set.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct ExistingThrottles {
+pub(super) struct ClusterThrottles {
     pub(super) brokers: Vec<BrokerId>,
     pub(super) topics: Vec<String>,
     /// Topics with a permanent throttle. The rates belong to it, and `brokers` is empty.
     pub(super) permanent: Vec<String>,
 }
 
-impl ExistingThrottles {
+impl ClusterThrottles {
     /// Whether moves have left no throttles.
     pub(super) fn is_empty(&self) -> bool {
         self.brokers.is_empty() && self.topics.is_empty()
     }
 }
 
-fn setting(key: &str, value: String) -> Setting {
-    Setting { key: key.to_owned(), value }
+fn new_setting(key: &str, value: String) -> KeyValueArg {
+    KeyValueArg { key: key.to_owned(), value }
 }
 
 /// The brokers that are running.
 pub(super) fn running_brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, AdminError> {
-    let found = metadata(None, transport)?;
+    let found = fetch_metadata(None, transport)?;
     Ok(found.brokers.iter().map(|broker| BrokerId(broker.node_id.0)).collect())
 }
 
@@ -94,13 +94,15 @@ pub(super) fn set(
     let own =
         dynamic_configs((configs::TOPIC, &names), &[LEADER_REPLICAS, FOLLOWER_REPLICAS], RequestTarget::Any, transport)
             .unwrap_or_default();
-    let is_permanent = |topic: &str| own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL);
+    let is_permanent = |topic: &str| own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS);
     let changes: Vec<_> = topics
         .into_iter()
         .filter(|(topic, _)| !is_permanent(topic))
         .map(|(topic, [leaders, followers])| {
-            let set =
-                vec![setting(LEADER_REPLICAS, leaders.join(",")), setting(FOLLOWER_REPLICAS, followers.join(","))];
+            let set = vec![
+                new_setting(LEADER_REPLICAS, leaders.join(",")),
+                new_setting(FOLLOWER_REPLICAS, followers.join(",")),
+            ];
             (ConfigEntity::Topic(topic.to_owned()), set, Vec::new())
         })
         .collect();
@@ -108,13 +110,13 @@ pub(super) fn set(
         ConfigEntity::Topic(topic) => Some(topic.clone()),
         _ => None,
     });
-    let mut found = ExistingThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
-    let listed = changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::set_all(changes, transport));
+    let mut found = ClusterThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
+    let listed = changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport));
     let rated = listed.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
-            configs::set(
+            configs::alter_entity(
                 &ConfigEntity::Broker(*broker),
-                &RATE_CONFIGS.map(|key| setting(key, rate.to_string())),
+                &RATE_CONFIGS.map(|key| new_setting(key, rate.to_string())),
                 &[],
                 transport,
             )?;
@@ -159,8 +161,8 @@ fn dynamic_configs(
 }
 
 /// The throttles of moves, now or earlier, and the permanent ones.
-pub(super) fn find(transport: &mut dyn Transport) -> Result<ExistingThrottles, AdminError> {
-    let cluster = metadata(None, transport)?;
+pub(super) fn find(transport: &mut dyn Transport) -> Result<ClusterThrottles, AdminError> {
+    let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
     for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
         let rates = dynamic_configs(
@@ -178,7 +180,7 @@ pub(super) fn find(transport: &mut dyn Transport) -> Result<ExistingThrottles, A
     } else if !permanent.is_empty() {
         brokers.clear();
     }
-    Ok(ExistingThrottles { brokers, topics, permanent })
+    Ok(ClusterThrottles { brokers, topics, permanent })
 }
 
 /// Topics with a throttle for some replicas, and those with one for all.
@@ -196,7 +198,7 @@ fn throttled_topics(
             RequestTarget::Any,
             transport,
         )? {
-            if value.trim() == ALL {
+            if value.trim() == ALL_REPLICAS {
                 all.insert(topic)
             } else {
                 some.insert(topic)
@@ -208,7 +210,7 @@ fn throttled_topics(
 
 /// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters with more topics than one request asks for.
 pub(super) fn stale_topics(transport: &mut dyn Transport) -> Result<Vec<String>, AdminError> {
-    let cluster = metadata(None, transport)?;
+    let cluster = fetch_metadata(None, transport)?;
     if cluster.topics.len() > TOPICS_PER_REQUEST {
         return Ok(Vec::new());
     }
@@ -218,12 +220,12 @@ pub(super) fn stale_topics(transport: &mut dyn Transport) -> Result<Vec<String>,
 }
 
 /// Removes throttles.
-pub(super) fn remove(found: &ExistingThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
+pub(super) fn remove(found: &ClusterThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
     for broker in &found.brokers {
-        configs::set(&ConfigEntity::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
+        configs::alter_entity(&ConfigEntity::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
     }
     let keys = || vec![LEADER_REPLICAS.to_owned(), FOLLOWER_REPLICAS.to_owned()];
     let of_topic = |topic: &String| (ConfigEntity::Topic(topic.clone()), Vec::new(), keys());
     let changes: Vec<_> = found.topics.iter().map(of_topic).collect();
-    changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::set_all(changes, transport))
+    changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport))
 }

@@ -7,12 +7,12 @@
 //! written.
 
 use super::CopyArgs;
-use super::plan::{CopyPlan, PlannedTopic};
+use super::plan::{CopyPlan, TopicCopyPlan};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
 use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec};
-use kafkarium_client::copying::PartitionCopy;
+use kafkarium_client::copying::PartitionCopyTask;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{Command, Reply, TopicCommand};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,10 +26,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What has changed since the copy was planned.
 #[derive(Debug, Default)]
-pub struct SourceChanges {
+pub struct CopySourceChanges {
     needs_restart: AtomicBool,
-    /// Ends the copy that is under way.
-    ending: Mutex<Option<Arc<AtomicBool>>>,
+    /// Stops the running copy.
+    stop_flag: Mutex<Option<Arc<AtomicBool>>>,
     /// The copy's topics that were written to.
     copied: Mutex<BTreeSet<String>>,
 }
@@ -39,31 +39,31 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl SourceChanges {
+impl CopySourceChanges {
     /// Whether the copy has to restart.
     pub fn needs_restart(&self) -> bool {
         self.needs_restart.load(Ordering::Acquire)
     }
 
-    /// There is something to copy that is not being copied.
+    /// Stops the running copy, so that it restarts with the new topics or partitions.
     pub fn request_restart(&self) {
         self.needs_restart.store(true, Ordering::Release);
-        lock(&self.ending).iter().for_each(|ending| ending.store(true, Ordering::Release));
+        lock(&self.stop_flag).iter().for_each(|ending| ending.store(true, Ordering::Release));
     }
 
-    /// Restarts. False if nothing has changed.
+    /// Returns whether a restart was requested, and clears the request.
     pub fn take_restart(&self) -> bool {
         self.needs_restart.swap(false, Ordering::AcqRel)
     }
 
-    /// Whether a topic of the copy has only what was copied to it.
+    /// Whether this command has already written to the target topic.
     pub fn has_copied(&self, to: &str) -> bool {
         lock(&self.copied).contains(to)
     }
 
-    /// A copy of these topics is under way, until the flag is set.
-    fn on_copy_started(&self, plan: &CopyPlan, is_ending: &Arc<AtomicBool>) {
-        *lock(&self.ending) = Some(Arc::clone(is_ending));
+    /// Records the target topics of a copy that has started, and the flag that stops it.
+    fn on_copy_started(&self, plan: &CopyPlan, shutdown: &Arc<AtomicBool>) {
+        *lock(&self.stop_flag) = Some(Arc::clone(shutdown));
         lock(&self.copied).extend(plan.topics.iter().map(|topic| topic.to.clone()));
     }
 }
@@ -71,9 +71,9 @@ impl SourceChanges {
 /// Whether records of the source are deleted and were not copied, or topics were created again.
 ///
 /// # Errors
-/// If some are gone, unless that is allowed: then the copy goes on behind them.
+/// If some are gone, unless that is allowed: then the copy continues after them.
 pub fn check_gaps(
-    partitions: &mut BTreeMap<TopicPartition, PartitionCopy>,
+    partitions: &mut BTreeMap<TopicPartition, PartitionCopyTask>,
     allows_gaps: bool,
     from: &ConnectionArgs,
 ) -> Result<bool, CliError> {
@@ -85,14 +85,14 @@ pub fn check_gaps(
         .map_err(CliError::failed)?;
     let (mut deleted, mut is_recreated) = (Vec::new(), false);
     for (at, partition) in partitions.iter_mut() {
-        let (next, first) = (partition.progress.next, firsts.get(at).copied().unwrap_or(0));
+        let (next, first) = (partition.progress.next_offset, firsts.get(at).copied().unwrap_or(0));
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
             let source = topic_copy::describe_cluster(&mut from.transport()?).map_err(CliError::failed)?;
-            if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source) {
+            if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source_topic_id) {
                 output::print_notice(&format!(
                     "{at}: the original has lost its records from {end} on, which were copied."
                 ));
-                partition.progress.next = *end;
+                partition.progress.next_offset = *end;
             } else {
                 is_recreated = true;
             }
@@ -101,7 +101,7 @@ pub fn check_gaps(
             if partition.progress.copied > 0 {
                 deleted.push(format!("{at}, offsets {next} to {}", first - 1));
             }
-            partition.progress.next = first;
+            partition.progress.next_offset = first;
         }
     }
     if deleted.is_empty() {
@@ -118,55 +118,56 @@ pub fn check_gaps(
 /// Adds partitions to the topics of the copy, as many as the source has.
 pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
-        let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partitions).ok());
+        let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
         match kafkarium_admin::run(&command, &mut target.transport()?) {
             Some(Reply::Failed { reason, .. }) => return Err(CliError::failed(reason)),
-            _ => {
-                output::print_notice(&format!("{} has {} partitions now, as the original.", topic.to, topic.partitions))
-            }
+            _ => output::print_notice(&format!(
+                "{} has {} partitions now, as the original.",
+                topic.to, topic.partition_count
+            )),
         }
     }
     Ok(())
 }
 
 /// Observes the topics of the source until it is dropped, and ends the copy when there is more to copy.
-pub struct SourceWatcher {
+pub struct CopySourceWatcher {
     /// The thread, and the channel whose end stops it; `None` if the copy does not follow.
     thread: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
-impl SourceWatcher {
+impl CopySourceWatcher {
     /// Starts, if the copy follows.
     pub fn start(
         copy: &CopyArgs,
         plan: &CopyPlan,
         from: &ConnectionArgs,
-        is_ending: &Arc<AtomicBool>,
-    ) -> Result<SourceWatcher, CliError> {
-        copy.changes.on_copy_started(plan, is_ending);
+        shutdown: &Arc<AtomicBool>,
+    ) -> Result<CopySourceWatcher, CliError> {
+        copy.changes.on_copy_started(plan, shutdown);
         if !copy.follow {
-            return Ok(SourceWatcher { thread: None });
+            return Ok(CopySourceWatcher { thread: None });
         }
-        let (mut remote, changes) = (from.transport()?, Arc::clone(&copy.changes));
+        let (mut transport, changes) = (from.transport()?, Arc::clone(&copy.changes));
         let (known, patterns) = (plan.topics.clone(), copy.topics.clone());
         let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
         let (stop, stopped) = mpsc::channel();
         let poll = move || {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
                 // The next attempt may succeed; the copy itself reports that it waits.
-                let source = topic_copy::describe_cluster(&mut remote);
+                let source = topic_copy::describe_cluster(&mut transport);
                 if source.is_ok_and(|source| has_changed(&known, &source, &is_selected)) {
                     return changes.request_restart();
                 }
             }
         };
         let thread = std::thread::Builder::new().name("topics".to_owned()).spawn(poll)?;
-        Ok(SourceWatcher { thread: Some((stop, thread)) })
+        Ok(CopySourceWatcher { thread: Some((stop, thread)) })
     }
 }
 
-impl Drop for SourceWatcher {
+impl Drop for CopySourceWatcher {
     fn drop(&mut self) {
         if let Some((stop, thread)) = self.thread.take() {
             drop(stop);
@@ -175,13 +176,13 @@ impl Drop for SourceWatcher {
     }
 }
 
-/// Whether there is something to copy that is not being copied.
-fn has_changed(known: &[PlannedTopic], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
+/// Whether the source has selected topics or partitions that the plan lacks.
+fn has_changed(known: &[TopicCopyPlan], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
     // In one cluster the copies are among the topics.
     let is_same_cluster = known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
     source.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {
         match known.iter().find(|known| known.from == *name) {
-            Some(known) => known.id != topic.id || known.partitions < topic.leaders.len(),
+            Some(known) => known.id != topic.id || known.partition_count < topic.leaders.len(),
             None => !is_same_cluster && is_selected(name),
         }
     })

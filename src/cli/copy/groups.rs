@@ -10,7 +10,7 @@ use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use kafkarium_admin::groups::offsets;
-use kafkarium_client::copying::PartitionCopy;
+use kafkarium_client::copying::PartitionCopyTask;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use std::collections::BTreeMap;
@@ -38,8 +38,8 @@ pub fn fetch_group_offsets(
     if patterns.is_empty() {
         return Ok(OffsetsByGroup::new());
     }
-    let remote = || if retries { from.retrying_transport() } else { from.transport() };
-    let names = offsets::list_groups(&mut remote()?).map_err(CliError::failed)?;
+    let transport = || if retries { from.retrying_transport() } else { from.transport() };
+    let names = offsets::list_groups(&mut transport()?).map_err(CliError::failed)?;
     if let Some(name) =
         patterns.iter().filter_map(NamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
     {
@@ -50,9 +50,9 @@ pub fn fetch_group_offsets(
     let mut groups = OffsetsByGroup::new();
     for names in selected.chunks(GROUPS_PER_CONNECTION) {
         // A connection tries again for a while, and no longer.
-        let mut remote = remote()?;
+        let mut transport = transport()?;
         for name in names {
-            let mut found = offsets::committed_offsets(name, &mut remote).map_err(CliError::failed)?;
+            let mut found = offsets::committed_offsets(name, &mut transport).map_err(CliError::failed)?;
             found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);
@@ -65,25 +65,25 @@ pub fn fetch_group_offsets(
 /// The offsets in the copy for offsets of the source.
 pub fn translate_offsets<'a>(
     committed: &Offsets,
-    lane: impl Fn(&TopicPartition) -> Option<&'a PartitionCopy>,
+    partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopyTask>,
 ) -> Offsets {
     let mapped = |(from, offset): (&TopicPartition, &i64)| {
-        let lane = lane(from)?;
+        let partition_copy = partition_copy(from)?;
         // Where nothing was copied it has nothing to read.
-        let found = lane.progress.offset_map.translate(*offset);
-        Some((lane.to.clone(), found.map_or(i64::MAX, |mapped| mapped.offset)))
+        let found = partition_copy.progress.offset_map.translate(*offset);
+        Some((partition_copy.to.clone(), found.map_or(i64::MAX, |mapped| mapped.offset)))
     };
     committed.iter().filter_map(mapped).collect()
 }
 
-/// The state that the copy and the observer of groups share.
+/// The state of a request to translate group offsets, which the copy shares with the thread that syncs them.
 #[derive(Debug, Default)]
-enum TranslationSlot {
+enum OffsetTranslation {
     #[default]
     Empty,
     /// The committed offsets in the source.
     Requested(OffsetsByGroup),
-    /// Where that is in the copy.
+    /// The corresponding offsets in the target.
     Translated(OffsetsByGroup),
     /// The copy has ended.
     Closed,
@@ -91,29 +91,30 @@ enum TranslationSlot {
 
 /// Updates the positions of groups in the copy as long as the copy follows.
 #[derive(Debug, Default)]
-pub struct OffsetSync {
-    slot: Mutex<TranslationSlot>,
+pub struct GroupOffsetSync {
+    slot: Mutex<OffsetTranslation>,
     changed: Condvar,
 }
 
-impl OffsetSync {
-    fn slot(&self) -> MutexGuard<'_, TranslationSlot> {
+impl GroupOffsetSync {
+    fn slot(&self) -> MutexGuard<'_, OffsetTranslation> {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Called by the copy: returns the offsets for the groups that the observer has asked about.
-    pub fn translate_pending<'a>(&self, lane: impl Fn(&TopicPartition) -> Option<&'a PartitionCopy>) {
+    /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
+    pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopyTask>) {
         let mut slot = self.slot();
-        if let TranslationSlot::Requested(groups) = &*slot {
-            let translated = groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &lane)));
-            *slot = TranslationSlot::Translated(translated.collect());
+        if let OffsetTranslation::Requested(groups) = &*slot {
+            let translated =
+                groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &partition_copy)));
+            *slot = OffsetTranslation::Translated(translated.collect());
             self.changed.notify_all();
         }
     }
 
     /// The copy has ended.
     pub fn close(&self) {
-        *self.slot() = TranslationSlot::Closed;
+        *self.slot() = OffsetTranslation::Closed;
         self.changed.notify_all();
     }
 
@@ -121,9 +122,9 @@ impl OffsetSync {
     pub fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
         let mut put = OffsetsByGroup::new();
         loop {
-            let is_open = |slot: &mut TranslationSlot| !matches!(slot, TranslationSlot::Closed);
+            let is_open = |slot: &mut OffsetTranslation| !matches!(slot, OffsetTranslation::Closed);
             let waited = self.changed.wait_timeout_while(self.slot(), POLL_INTERVAL, is_open);
-            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, TranslationSlot::Closed) {
+            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslation::Closed) {
                 return;
             }
             let Ok(groups) = fetch() else { continue };
@@ -132,31 +133,31 @@ impl OffsetSync {
                 if put.get(&name) == Some(&offsets) {
                     continue;
                 }
-                let Ok(mut remote) = to.transport() else { break };
-                if let Reply::Done { .. } = offsets::reset_to(&name, &offsets, true, &mut remote) {
+                let Ok(mut transport) = to.transport() else { break };
+                if let Reply::Done { .. } = offsets::reset_to(&name, &offsets, true, &mut transport) {
                     put.insert(name, offsets);
                 }
             }
         }
     }
 
-    /// Where groups are in the copy; `None` once it has ended.
+    /// Waits until the copy has translated these offsets; `None` once it has ended.
     fn request_translation(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
         let mut slot = self.slot();
-        if matches!(*slot, TranslationSlot::Closed) {
+        if matches!(*slot, OffsetTranslation::Closed) {
             return None;
         }
-        *slot = TranslationSlot::Requested(groups);
-        let waited = self.changed.wait_while(slot, |slot| matches!(slot, TranslationSlot::Requested(_)));
+        *slot = OffsetTranslation::Requested(groups);
+        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslation::Requested(_)));
         match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
-            TranslationSlot::Translated(translated) => Some(translated),
-            TranslationSlot::Empty | TranslationSlot::Requested(_) | TranslationSlot::Closed => None,
+            OffsetTranslation::Translated(translated) => Some(translated),
+            OffsetTranslation::Empty | OffsetTranslation::Requested(_) | OffsetTranslation::Closed => None,
         }
     }
 }
 
 /// Ends the updates when the copy ends, for any reason.
-pub struct OffsetSyncGuard<'a>(pub Option<&'a OffsetSync>);
+pub struct OffsetSyncGuard<'a>(pub Option<&'a GroupOffsetSync>);
 
 impl Drop for OffsetSyncGuard<'_> {
     fn drop(&mut self) {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a copy reads its committed position only after the previous owner of the lock can no longer write.
 //!
-//! Not here: the lock itself (`admin::groups::claim`).
+//! Not here: the lock itself (`admin::groups::topic_lock`).
 
 use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
@@ -19,41 +19,43 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// After this time a message explains what the command waits for.
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
-/// The lock of a copy: a claim on the target's partitions, and the fenced transactional id.
+/// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional id.
 pub struct CopyLock {
-    /// The copy's partitions are ours for as long as it holds.
-    pub claim: TopicLock,
+    /// The lock on the target's partitions.
+    pub topic_lock: TopicLock,
     /// The transactional id that is written with.
-    pub producer: String,
+    pub transactional_id: String,
 }
 
 impl CopyLock {
-    /// Claims the copy's partitions, and ends what an earlier copy has under way.
+    /// Locks the target's partitions, and aborts the open transaction of an earlier copy.
     ///
     /// # Errors
-    /// If another one is at work on some of them.
+    /// If another copy holds some of them.
     pub fn acquire(plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
-        let claim = TopicLock::acquire(to.connection_config()?, &plan.name, &plan.targets()).map_err(|error| {
-            CliError::failed(match error {
-                TopicLockError::HeldByOthers => {
-                    let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
-                    format!(
-                        "another process runs the same copy on {}: run this command again after it has ended",
-                        topics.join(", ")
-                    )
-                }
-                TopicLockError::Other(reason) => reason,
-            })
-        })?;
-        CopyLock::fence(claim, plan, to)
+        let topic_lock = TopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions())
+            .map_err(|error| {
+                CliError::failed(match error {
+                    TopicLockError::HeldByOthers => {
+                        let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+                        format!(
+                            "another process runs the same copy on {}: run this command again after it has ended",
+                            topics.join(", ")
+                        )
+                    }
+                    TopicLockError::Other(reason) => reason,
+                })
+            })?;
+        CopyLock::fence(topic_lock, plan, to)
     }
 
-    fn fence(claim: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+    fn fence(topic_lock: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
-        let names = [plan.producer.as_str(), plan.name.as_str()];
-        let producer = topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.retrying_transport()?)
-            .map_err(CliError::failed)?;
-        Ok(CopyLock { claim, producer: producer.to_owned() })
+        let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
+        let transactional_id =
+            topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.retrying_transport()?)
+                .map_err(CliError::failed)?;
+        Ok(CopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
     }
 
     /// The same for the next attempt.
@@ -61,21 +63,21 @@ impl CopyLock {
     /// # Errors
     /// If another copy has taken over meanwhile.
     pub fn renew(self, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
-        if self.claim.is_held() { CopyLock::fence(self.claim, plan, to) } else { CopyLock::acquire(plan, to) }
+        if self.topic_lock.is_held() { CopyLock::fence(self.topic_lock, plan, to) } else { CopyLock::acquire(plan, to) }
     }
 }
 
 /// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
 pub fn stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
-    let (began, mut is_reported) = (Instant::now(), false);
+    let (started_at, mut is_reported) = (Instant::now(), false);
     loop {
         if let Some(progress) =
-            offsets::fetch_stable_offsets(&plan.name, &plan.targets(), &mut to.retrying_transport()?)
+            offsets::fetch_stable_offsets(&plan.group_id, &plan.target_partitions(), &mut to.retrying_transport()?)
                 .map_err(CliError::failed)?
         {
             return Ok(progress);
         }
-        if began.elapsed() > NOTICE_DELAY && !std::mem::replace(&mut is_reported, true) {
+        if started_at.elapsed() > NOTICE_DELAY && !std::mem::replace(&mut is_reported, true) {
             let seconds = TRANSACTION_TIMEOUT_MS / 1_000;
             output::print_notice(&format!(
                 "An earlier copy has left a transaction open: the cluster ends it within {seconds} s."

@@ -9,31 +9,31 @@ mod changes;
 mod groups;
 mod lock;
 mod patterns;
+mod permissions;
 mod plan;
 mod progress;
-mod rights;
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::signals::shutdown_flag;
-use changes::{SourceChanges, SourceWatcher};
+use changes::{CopySourceChanges, CopySourceWatcher};
 use clap::Args;
-use groups::{OffsetSync, OffsetSyncGuard, OffsetsByGroup};
+use groups::{GroupOffsetSync, OffsetSyncGuard, OffsetsByGroup};
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy;
-use kafkarium_client::copying::{Copier, CopyProgress, PartitionCopy};
+use kafkarium_client::copying::{CopyCheckpoint, PartitionCopyTask, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::values::StartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::TransferOutcome;
-use kafkarium_workload::transfer::copy::{self, CopyOptions, CopyStatus};
+use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyProgress};
 use lock::{CopyLock, stored_progress};
-use patterns::{NamePattern, RenameRule};
-use plan::{CopyPlan, PlannedTopic};
+use patterns::{NamePattern, TopicRenameRule};
+use plan::{CopyPlan, TopicCopyPlan};
 use progress::CopyProgressLine;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -84,7 +84,7 @@ pub struct CopyArgs {
     follow: bool,
     /// New names for topics, separated by commas: orders=orders-copy or '*=copy-*'
     #[arg(long, value_name = "OLD=NEW", value_delimiter = ',', help_heading = "Target")]
-    rename: Vec<RenameRule>,
+    rename: Vec<TopicRenameRule>,
     /// Replication factor of new topics [default: as in the source, at most the number of brokers]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..), help_heading = "Target")]
     replication_factor: Option<u16>,
@@ -98,7 +98,7 @@ pub struct CopyArgs {
     #[arg(long)]
     dry_run: bool,
     #[arg(skip)]
-    changes: Arc<SourceChanges>,
+    changes: Arc<CopySourceChanges>,
     /// A client configuration for FROM, with TLS and login settings
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
     from_config: Option<PathBuf>,
@@ -122,7 +122,7 @@ fn parse_time(text: &str) -> Result<StartPosition, String> {
 }
 
 /// Both clusters.
-struct CopyClusters {
+struct SourceAndTarget {
     from: ConnectionArgs,
     to: ConnectionArgs,
 }
@@ -143,8 +143,8 @@ impl CopyArgs {
 
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
-        let query = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
-        let clusters = CopyClusters {
+        let filter = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
+        let clusters = SourceAndTarget {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
         };
@@ -152,44 +152,45 @@ impl CopyArgs {
         let plan = CopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
         let lock = (!self.dry_run).then(|| CopyLock::acquire(&plan, &clusters.to)).transpose()?;
-        let notes = stored_progress(&plan, &clusters.to)?;
-        let progress = plan.progress(&notes);
+        let stored = stored_progress(&plan, &clusters.to)?;
+        let progress = plan.progress(&stored);
         if !self.append {
             plan.check_target_empty(&progress, self, &clusters.to)?;
         }
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
         create_topics(&plan, &clusters.to)?;
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
-        let (lanes, end) = self.copy_with_offset_sync(&plan, &query, &groups, &clusters, lock)?;
-        self.print_summary(&plan, &lanes)?;
+        let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
+        self.print_summary(&plan, &copies)?;
         if end == TransferOutcome::Interrupted && !self.follow {
             return Err(CliError::failed("interrupted before the end: run the same command again to resume"));
         }
         // While it followed they have gone on.
         let groups =
             if self.follow { groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)? } else { groups };
-        self.commit_group_offsets(&groups, &lanes, &clusters.to)
+        self.commit_group_offsets(&groups, &copies, &clusters.to)
     }
 
     /// Prints what would be copied.
     fn print_dry_run(
         &self,
         plan: &CopyPlan,
-        progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
+        progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
         groups: &OffsetsByGroup,
     ) -> CliResult {
         let mut rows = Vec::new();
         for topic in &plan.topics {
-            let spans = plan.offset_ranges.iter().filter(|(at, _)| at.topic == topic.from);
-            let left = spans.map(|(at, (_, end))| u64::try_from(end - progress[at].0.next).unwrap_or(0));
+            let ranges = plan.offset_ranges.iter().filter(|(at, _)| at.topic == topic.from);
+            let left = ranges.map(|(at, (_, end))| u64::try_from(end - progress[at].0.next_offset).unwrap_or(0));
             let left = left.map(|left| left.min(self.max.unwrap_or(u64::MAX))).sum::<u64>();
             let settings: BTreeMap<&str, &str> =
                 topic.settings.overrides.iter().map(|setting| (setting.key.as_str(), setting.value.as_str())).collect();
-            let replicas = if topic.exists { "as it is".to_owned() } else { topic.replicas.to_string() };
-            let row = [topic.from.clone(), topic.to.clone(), topic.partitions.to_string(), replicas, left.to_string()];
+            let replicas = if topic.exists { "as it is".to_owned() } else { topic.replication_factor.to_string() };
+            let row =
+                [topic.from.clone(), topic.to.clone(), topic.partition_count.to_string(), replicas, left.to_string()];
             let data = json!({
-                "topic": topic.from, "copy": topic.to, "partitions": topic.partitions, "exists": topic.exists,
-                "replicas": topic.replicas, "settings": settings, "records_at_most": left,
+                "topic": topic.from, "copy": topic.to, "partitions": topic.partition_count, "exists": topic.exists,
+                "replicas": topic.replication_factor, "settings": settings, "records_at_most": left,
             });
             rows.push((row, data));
         }
@@ -214,44 +215,45 @@ impl CopyArgs {
         &self,
         plan: &CopyPlan,
         groups: &OffsetsByGroup,
-        clusters: &CopyClusters,
-    ) -> Result<BTreeMap<TopicPartition, PartitionCopy>, CliError> {
+        clusters: &SourceAndTarget,
+    ) -> Result<BTreeMap<TopicPartition, PartitionCopyTask>, CliError> {
         let mut progress = plan.progress(&stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
         let settings =
-            topic_copy::visible_settings(&names, &mut clusters.to.retrying_transport()?).map_err(CliError::failed)?;
-        let lane = |(from, to, topic): (&TopicPartition, TopicPartition, &PlannedTopic)| {
-            let mut marks: Vec<i64> = groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
-            marks.sort();
+            topic_copy::readable_configs(&names, &mut clusters.to.retrying_transport()?).map_err(CliError::failed)?;
+        let copy = |(from, to, topic): (&TopicPartition, TopicPartition, &TopicCopyPlan)| {
+            let mut pinned_offsets: Vec<i64> =
+                groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
+            pinned_offsets.sort();
             let bytes_max =
                 settings.get(&to.topic).map_or(topic.settings.max_message_bytes, |settings| settings.max_message_bytes);
-            let lane = PartitionCopy {
+            let copy = PartitionCopyTask {
                 to,
                 end: (!self.follow).then_some(plan.offset_ranges[from].1),
                 max_records: self.max.unwrap_or(u64::MAX),
                 bytes_max,
-                marks,
+                pinned_offsets,
                 progress: progress.remove(from).expect("every partition has one").0,
             };
-            (from.clone(), lane)
+            (from.clone(), copy)
         };
-        let mut lanes = plan.partitions().map(lane).collect();
-        if changes::check_gaps(&mut lanes, self.allow_gaps, &clusters.from)? {
+        let mut copies = plan.partition_pairs().map(copy).collect();
+        if changes::check_gaps(&mut copies, self.allow_gaps, &clusters.from)? {
             self.changes.request_restart();
         }
-        Ok(lanes)
+        Ok(copies)
     }
 
     /// Copies, and updates the positions of groups meanwhile.
     fn copy_with_offset_sync(
         &self,
         plan: &CopyPlan,
-        query: &RecordFilter,
+        filter: &RecordFilter,
         groups: &OffsetsByGroup,
-        clusters: &CopyClusters,
+        clusters: &SourceAndTarget,
         lock: CopyLock,
-    ) -> Result<(BTreeMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
-        let sync = (self.follow && !self.groups.is_empty()).then(OffsetSync::default);
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
+        let sync = (self.follow && !self.groups.is_empty()).then(GroupOffsetSync::default);
         std::thread::scope(|scope| {
             if let Some(sync) = &sync {
                 scope.spawn(|| {
@@ -259,58 +261,58 @@ impl CopyArgs {
                 });
             }
             let _ending = OffsetSyncGuard(sync.as_ref());
-            self.copy_with_retries((plan, query, groups), clusters, lock, sync.as_ref())
+            self.copy_with_retries((plan, filter, groups), clusters, lock, sync.as_ref())
         })
     }
 
     /// Copies, and continues after a transaction was aborted.
     fn copy_with_retries(
         &self,
-        (plan, query, groups): (&CopyPlan, &RecordFilter, &OffsetsByGroup),
-        clusters: &CopyClusters,
+        (plan, filter, groups): (&CopyPlan, &RecordFilter, &OffsetsByGroup),
+        clusters: &SourceAndTarget,
         mut lock: CopyLock,
-        sync: Option<&OffsetSync>,
-    ) -> Result<(BTreeMap<TopicPartition, PartitionCopy>, TransferOutcome), CliError> {
-        let mut options = CopyOptions {
+        sync: Option<&GroupOffsetSync>,
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
+        let mut options = TopicCopyOptions {
             from: clusters.from.connection_config()?,
             to: clusters.to.connection_config()?,
-            group: plan.name.clone(),
+            group: plan.group_id.clone(),
             transactional_id: String::new(),
-            query: query.clone(),
+            filter: filter.clone(),
         };
-        let is_ending = shutdown_flag().map_err(CliError::internal)?;
-        let _watch = SourceWatcher::start(self, plan, &clusters.from, &is_ending)?;
+        let shutdown = shutdown_flag().map_err(CliError::internal)?;
+        let _watch = CopySourceWatcher::start(self, plan, &clusters.from, &shutdown)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
         let starts: BTreeMap<TopicPartition, i64> =
-            plan.partitions().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
-        let start = |lane: &PartitionCopy| starts.get(&lane.to).copied().unwrap_or(0);
+            plan.partition_pairs().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
+        let start = |copy: &PartitionCopyTask| starts.get(&copy.to).copied().unwrap_or(0);
         let (mut attempts, mut progress) = (0, CopyProgressLine::new());
         loop {
-            options.transactional_id.clone_from(&lock.producer);
-            let mut copying = Copier::new(self.partition_ranges(plan, groups, clusters)?);
-            let before = offset_sum(&copying);
-            let mut on_progress = |status: CopyStatus<'_>| {
+            options.transactional_id.clone_from(&lock.transactional_id);
+            let mut copier = TopicCopier::new(self.partition_ranges(plan, groups, clusters)?);
+            let before = offset_sum(&copier);
+            let mut on_progress = |status: TopicCopyProgress<'_>| {
                 progress.update(status, start, self.follow);
-                sync.iter().for_each(|sync| sync.translate_pending(|from| status.copying.copy(from)));
+                sync.iter().for_each(|sync| sync.translate_pending(|from| status.copier.task(from)));
             };
-            let end = runtime.block_on(copy::run(&options, &mut copying, &lock.claim, &is_ending, &mut on_progress));
+            let end = runtime.block_on(copy::run(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));
             output::clear_progress();
             match end {
                 TransferOutcome::Done | TransferOutcome::Interrupted => {
-                    let lanes = copying.copies().map(|(from, lane)| (from.clone(), lane.clone())).collect();
-                    return Ok((lanes, end));
+                    let copies = copier.tasks().map(|(from, copy)| (from.clone(), copy.clone())).collect();
+                    return Ok((copies, end));
                 }
                 TransferOutcome::Failed(reason) => {
-                    return Err(resumable_error(&rights::explain_missing_acl(plan, clusters, reason)));
+                    return Err(resumable_error(&permissions::explain_missing_acl(plan, clusters, reason)));
                 }
-                TransferOutcome::Replaced if lock.claim.is_held() => {
+                TransferOutcome::Replaced if lock.topic_lock.is_held() => {
                     return Err(resumable_error(&format!(
                         "another producer has the transactional id {}",
-                        lock.producer
+                        lock.transactional_id
                     )));
                 }
                 TransferOutcome::Aborted(reason) => {
-                    attempts = if offset_sum(&copying) == before { attempts + 1 } else { 1 };
+                    attempts = if offset_sum(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
                         return Err(resumable_error(&format!("{reason}, {ATTEMPTS_MAX} times")));
                     }
@@ -324,16 +326,16 @@ impl CopyArgs {
     }
 
     /// Prints what was copied.
-    fn print_summary(&self, plan: &CopyPlan, lanes: &BTreeMap<TopicPartition, PartitionCopy>) -> CliResult {
+    fn print_summary(&self, plan: &CopyPlan, copies: &BTreeMap<TopicPartition, PartitionCopyTask>) -> CliResult {
         if self.changes.needs_restart() {
             return Ok(());
         }
-        let row = |topic: &PlannedTopic| {
-            let own = lanes.iter().filter(|(from, _)| from.topic == topic.from);
-            let copied: u64 = own.map(|(_, lane)| lane.progress.copied).sum();
-            let row = [topic.from.clone(), topic.to.clone(), topic.partitions.to_string(), copied.to_string()];
+        let row = |topic: &TopicCopyPlan| {
+            let own = copies.iter().filter(|(from, _)| from.topic == topic.from);
+            let copied: u64 = own.map(|(_, copy)| copy.progress.copied).sum();
+            let row = [topic.from.clone(), topic.to.clone(), topic.partition_count.to_string(), copied.to_string()];
             let data = json!({
-                "topic": topic.from, "copy": topic.to, "partitions": topic.partitions, "records": copied,
+                "topic": topic.from, "copy": topic.to, "partitions": topic.partition_count, "records": copied,
             });
             (row, data)
         };
@@ -344,7 +346,7 @@ impl CopyArgs {
     fn commit_group_offsets(
         &self,
         groups: &OffsetsByGroup,
-        lanes: &BTreeMap<TopicPartition, PartitionCopy>,
+        copies: &BTreeMap<TopicPartition, PartitionCopyTask>,
         to: &ConnectionArgs,
     ) -> CliResult {
         if self.changes.needs_restart() {
@@ -352,9 +354,9 @@ impl CopyArgs {
         }
         let mut error = None;
         for (name, committed) in groups {
-            let offsets = groups::translate_offsets(committed, |from| lanes.get(from));
+            let offsets = groups::translate_offsets(committed, |from| copies.get(from));
             let is_early = |(from, offset): (&TopicPartition, &i64)| {
-                lanes[from].progress.offset_map.translate(*offset).is_some_and(|mapped| !mapped.is_exact)
+                copies[from].progress.offset_map.translate(*offset).is_some_and(|mapped| !mapped.is_exact)
             };
             if committed.iter().any(is_early) {
                 output::print_notice(&format!(
@@ -379,16 +381,16 @@ fn resumable_error(reason: &str) -> CliError {
     CliError::failed(format!("{reason}\nRun the same command again to resume the copy."))
 }
 
-fn offset_sum(copying: &Copier) -> i64 {
-    copying.copies().map(|(_, lane)| lane.progress.next).sum()
+fn offset_sum(copier: &TopicCopier) -> i64 {
+    copier.tasks().map(|(_, copy)| copy.progress.next_offset).sum()
 }
 
-/// Makes the topics that are not there.
+/// Creates the missing topics in the target.
 fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
     changes::add_partitions(plan, to)?;
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
-        let partitions = i32::try_from(topic.partitions).unwrap_or(i32::MAX);
-        let replicas = i16::try_from(topic.replicas).unwrap_or(i16::MAX);
+        let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);
+        let replicas = i16::try_from(topic.replication_factor).unwrap_or(i16::MAX);
         let left_out =
             topic_copy::create_topic(&topic.to, partitions, replicas, &topic.settings.overrides, &mut to.transport()?);
         let left_out = left_out.map_err(CliError::failed)?;
@@ -403,16 +405,16 @@ fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
 /// Stores the start offset of each partition, so that a resumed copy starts there too.
 fn store_start_offsets(
     plan: &CopyPlan,
-    progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
+    progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
     lock: &CopyLock,
     to: &ConnectionArgs,
 ) -> CliResult {
-    let fresh = plan.partitions().filter(|(from, ..)| !progress[*from].1);
-    let notes: BTreeMap<TopicPartition, (i64, String)> =
+    let fresh = plan.partition_pairs().filter(|(from, ..)| !progress[*from].1);
+    let stored: BTreeMap<TopicPartition, (i64, String)> =
         fresh.map(|(from, to, _)| (to, (0, progress[from].0.to_string()))).collect();
-    if notes.is_empty() {
+    if stored.is_empty() {
         return Ok(());
     }
-    offsets::commit_as_member(&plan.name, &notes, || lock.claim.membership(), &mut to.retrying_transport()?)
+    offsets::commit_as_member(&plan.group_id, &stored, || lock.topic_lock.membership(), &mut to.retrying_transport()?)
         .map_err(CliError::failed)
 }

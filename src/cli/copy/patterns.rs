@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-/// A name, or the beginning and the end of many with anything between.
+/// A name, or a pattern with one `*` wildcard.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamePattern {
     prefix: String,
@@ -23,13 +23,13 @@ impl FromStr for NamePattern {
 }
 
 impl NamePattern {
-    /// The name, if it is one alone.
+    /// The name, if the pattern has no wildcard.
     pub fn as_literal(&self) -> Option<&str> {
         self.suffix.is_none().then_some(&self.prefix)
     }
 
     /// The text that the star matches; nothing if the pattern has no star.
-    fn star_match<'a>(&self, name: &'a str) -> Option<&'a str> {
+    fn wildcard_match<'a>(&self, name: &'a str) -> Option<&'a str> {
         match &self.suffix {
             None => (name == self.prefix).then_some(""),
             Some(suffix) => name.strip_prefix(self.prefix.as_str())?.strip_suffix(suffix.as_str()),
@@ -38,33 +38,33 @@ impl NamePattern {
 
     /// Whether a name fits.
     pub fn matches(&self, name: &str) -> bool {
-        self.star_match(name).is_some()
+        self.wildcard_match(name).is_some()
     }
 }
 
-/// What names become.
+/// A rule `OLD=NEW` that maps source topic names to target names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RenameRule {
+pub struct TopicRenameRule {
     from: NamePattern,
     to: NamePattern,
 }
 
-impl FromStr for RenameRule {
+impl FromStr for TopicRenameRule {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<RenameRule, String> {
+    fn from_str(text: &str) -> Result<TopicRenameRule, String> {
         let wrong = || format!("`{text}` is not a new name: write orders=orders-copy or '*=copy-*'");
         let (from, to) = text.split_once('=').ok_or_else(wrong)?;
-        let rename = RenameRule { from: from.parse()?, to: to.parse()? };
+        let rename = TopicRenameRule { from: from.parse()?, to: to.parse()? };
         // One name for many would be one topic for all of them.
         if rename.from.suffix.is_some() != rename.to.suffix.is_some() { Err(wrong()) } else { Ok(rename) }
     }
 }
 
-impl RenameRule {
-    /// What a name becomes, if it is one of those meant.
+impl TopicRenameRule {
+    /// The new name, if the rule matches.
     pub fn apply(&self, name: &str) -> Option<String> {
-        let star = self.from.star_match(name)?;
+        let star = self.from.wildcard_match(name)?;
         Some(format!("{}{star}{}", self.to.prefix, self.to.suffix.as_deref().unwrap_or_default()))
     }
 }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_star_stands_for_anything() {
+    fn a_wildcard_matches_any_text() {
         let matches = |pattern: &str, name: &str| pattern.parse::<NamePattern>().expect(pattern).matches(name);
         assert!(matches("orders", "orders") && !matches("orders", "orders-1"));
         assert!(matches("orders-*", "orders-1") && matches("*", "x") && matches("*.dlt", "orders.dlt"));
@@ -83,13 +83,13 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_for_the_star_is_kept() {
-        let renamed = |rule: &str, name: &str| rule.parse::<RenameRule>().expect(rule).apply(name);
+    fn a_rename_keeps_the_wildcard_match() {
+        let renamed = |rule: &str, name: &str| rule.parse::<TopicRenameRule>().expect(rule).apply(name);
         assert_eq!(renamed("orders=copy", "orders").as_deref(), Some("copy"));
         assert_eq!(renamed("prod.*=test.*.copy", "prod.orders").as_deref(), Some("test.orders.copy"));
         assert_eq!(renamed("orders=copy", "payments"), None);
         for wrong in ["orders", "orders=", "*=copy", "orders=copy-*"] {
-            assert!(wrong.parse::<RenameRule>().is_err(), "{wrong}");
+            assert!(wrong.parse::<TopicRenameRule>().is_err(), "{wrong}");
         }
     }
 }

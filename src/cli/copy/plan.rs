@@ -7,8 +7,8 @@ use super::patterns::NamePattern;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
-use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
-use kafkarium_client::copying::CopyProgress;
+use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicConfigs};
+use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::values::{StartPosition, pluralize};
 use kafkarium_net::wall_ms;
@@ -20,18 +20,18 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 
 /// A topic to be copied.
 #[derive(Debug, Clone)]
-pub struct PlannedTopic {
-    /// Its name.
+pub struct TopicCopyPlan {
+    /// Its name in the source.
     pub from: String,
-    /// The copy's.
+    /// Its name in the target.
     pub to: String,
     pub id: Uuid,
     /// How many partitions it has.
-    pub partitions: usize,
-    /// How many replicas a copy that has to be made gets.
-    pub replicas: usize,
+    pub partition_count: usize,
+    /// The replication factor of the target topic, if that has to be created.
+    pub replication_factor: usize,
     /// What is set for it.
-    pub settings: TopicSettings,
+    pub settings: TopicConfigs,
     /// Whether the target topic exists.
     pub exists: bool,
     /// The original has got more partitions than the copy has.
@@ -41,17 +41,17 @@ pub struct PlannedTopic {
 /// The topics and the offset ranges of a copy, and the names under which it writes.
 #[derive(Debug, Clone)]
 pub struct CopyPlan {
-    pub topics: Vec<PlannedTopic>,
+    pub topics: Vec<TopicCopyPlan>,
     /// First offset, and the one after the last, of each partition that is copied.
     pub offset_ranges: BTreeMap<TopicPartition, (i64, i64)>,
     /// The name of the copy: the group in the target that stores its progress.
-    pub name: String,
-    /// The transactional id of its producer. Copies of other topics are at work beside it, and have others.
-    pub producer: String,
+    pub group_id: String,
+    /// The transactional id of its producer. Concurrent copies of other topics have other ids.
+    pub transactional_id: String,
 }
 
 impl CopyPlan {
-    /// Asks both clusters, and changes nothing.
+    /// Queries both clusters, and changes nothing.
     pub fn build(copy: &CopyArgs, from: &ConnectionArgs, to: &ConnectionArgs) -> Result<CopyPlan, CliError> {
         // This shows at once whether the cluster answers.
         from.connect()?;
@@ -65,59 +65,65 @@ impl CopyPlan {
         let pairs = target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
-        let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
+        let names =
+            |topics: Vec<(String, String)>| topics.into_iter().map(|(group_id, _)| group_id).collect::<Vec<_>>();
         let mut settings =
             topic_copy::settings(&names(new), &mut from.retrying_transport()?).map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
         settings.extend(
-            topic_copy::visible_settings(&names(old), &mut from.retrying_transport()?).map_err(CliError::failed)?,
+            topic_copy::readable_configs(&names(old), &mut from.retrying_transport()?).map_err(CliError::failed)?,
         );
         let mut topics = Vec::new();
-        for (name, to) in pairs {
-            let topic = &source.topics[&name];
+        for (group_id, to) in pairs {
+            let topic = &source.topics[&group_id];
             let exists = target.topics.get(&to);
             if let Some(found) = exists.filter(|found| found.leaders.len() < topic.leaders.len()) {
                 let (has, needs) = (found.leaders.len(), topic.leaders.len());
                 if !copy.changes.has_copied(&to) {
                     return Err(CliError::failed(format!(
-                        "{to} has {has} partitions there, and {name} has {needs}: --rename it, or give it more with `topics alter {to} --partitions {needs}`"
+                        "{to} has {has} partitions there, and {group_id} has {needs}: --rename it, or give it more with `topics alter {to} --partitions {needs}`"
                     )));
                 }
             }
-            topics.push(PlannedTopic {
+            topics.push(TopicCopyPlan {
                 id: topic.id,
-                partitions: topic.leaders.len(),
-                replicas: copy.replication_factor.map_or(topic.replicas.min(target.brokers), usize::from),
-                settings: settings.remove(&name).unwrap_or_default(),
+                partition_count: topic.leaders.len(),
+                replication_factor: copy
+                    .replication_factor
+                    .map_or(topic.replication_factor.min(target.broker_count), usize::from),
+                settings: settings.remove(&group_id).unwrap_or_default(),
                 exists: exists.is_some(),
-                from: name,
+                from: group_id,
                 to,
                 lacks_partitions: exists.is_some_and(|found| found.leaders.len() < topic.leaders.len()),
             });
         }
-        let fewer = topics.iter().filter(|topic| !topic.exists && topic.replicas < source.topics[&topic.from].replicas);
-        if let (Some(first), None) = (fewer.max_by_key(|topic| topic.replicas), copy.replication_factor) {
-            let (brokers, replicas) = (pluralize(target.brokers, "broker"), pluralize(first.replicas, "replica"));
+        let fewer = topics
+            .iter()
+            .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
+        if let (Some(first), None) = (fewer.max_by_key(|topic| topic.replication_factor), copy.replication_factor) {
+            let (brokers, replicas) =
+                (pluralize(target.broker_count, "broker"), pluralize(first.replication_factor, "replica"));
             output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
         }
         let offset_ranges = offset_ranges(copy, &selected, from)?;
-        let origin = source.id.map_or_else(|| from.connection_config().map(|access| access.bootstrap_servers()), Ok)?;
+        let origin = source.id.map_or_else(|| from.connection_config().map(|config| config.bootstrap_servers()), Ok)?;
         // Other records of the same topics are another copy. How far it goes may change.
         let identity = format!("{origin}\n{}\n{}", copy.since, copy.condition.as_deref().unwrap_or_default());
-        let name = format!("kafkarium-copy-{:08x}", crc32c::crc32c(identity.as_bytes()));
+        let group_id = format!("kafkarium-copy-{:08x}", crc32c::crc32c(identity.as_bytes()));
         let copies: Vec<&str> = topics.iter().map(|topic| topic.to.as_str()).collect();
-        let producer = format!("{name}-{:08x}", crc32c::crc32c(copies.join("\n").as_bytes()));
-        Ok(CopyPlan { topics, offset_ranges, name, producer })
+        let transactional_id = format!("{group_id}-{:08x}", crc32c::crc32c(copies.join("\n").as_bytes()));
+        Ok(CopyPlan { topics, offset_ranges, group_id, transactional_id })
     }
 
     /// The copy's partitions.
-    pub fn targets(&self) -> Vec<TopicPartition> {
-        self.partitions().map(|(_, to, _)| to).collect()
+    pub fn target_partitions(&self) -> Vec<TopicPartition> {
+        self.partition_pairs().map(|(_, to, _)| to).collect()
     }
 
     /// Each partition of the original with the copy's, and the topic.
-    pub fn partitions(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &PlannedTopic)> {
-        let topics: BTreeMap<&str, &PlannedTopic> =
+    pub fn partition_pairs(&self) -> impl Iterator<Item = (&TopicPartition, TopicPartition, &TopicCopyPlan)> {
+        let topics: BTreeMap<&str, &TopicCopyPlan> =
             self.topics.iter().map(|topic| (topic.from.as_str(), topic)).collect();
         self.offset_ranges.keys().map(move |from| {
             let topic = topics[from.topic.as_str()];
@@ -128,21 +134,25 @@ impl CopyPlan {
     /// The progress of each partition, from the group in the target; new ones start at their first offset.
     pub fn progress(
         &self,
-        notes: &BTreeMap<TopicPartition, (i64, String)>,
-    ) -> BTreeMap<TopicPartition, (CopyProgress, bool)> {
-        let known = |(from, to, topic): (&TopicPartition, TopicPartition, &PlannedTopic)| {
-            let known = notes.get(&to).and_then(|(_, note)| note.parse::<CopyProgress>().ok());
-            let known = known.filter(|known| known.source == topic.id);
-            let begins = CopyProgress { source: topic.id, next: self.offset_ranges[from].0, ..CopyProgress::default() };
+        stored: &BTreeMap<TopicPartition, (i64, String)>,
+    ) -> BTreeMap<TopicPartition, (CopyCheckpoint, bool)> {
+        let known = |(from, to, topic): (&TopicPartition, TopicPartition, &TopicCopyPlan)| {
+            let known = stored.get(&to).and_then(|(_, note)| note.parse::<CopyCheckpoint>().ok());
+            let known = known.filter(|known| known.source_topic_id == topic.id);
+            let begins = CopyCheckpoint {
+                source_topic_id: topic.id,
+                next_offset: self.offset_ranges[from].0,
+                ..CopyCheckpoint::default()
+            };
             (from.clone(), known.map_or((begins, false), |known| (known, true)))
         };
-        self.partitions().map(known).collect()
+        self.partition_pairs().map(known).collect()
     }
 
     /// Fails if the target topic has records that this copy has not written.
     pub fn check_target_empty(
         &self,
-        progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
+        progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
         copy: &CopyArgs,
         to: &ConnectionArgs,
     ) -> Result<(), CliError> {
@@ -155,10 +165,10 @@ impl CopyPlan {
             .map_err(CliError::failed)?;
         let ends = topic_copy::list_offsets(&target, OffsetSpec::HighWatermark, &mut to.retrying_transport()?)
             .map_err(CliError::failed)?;
-        let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &PlannedTopic)| {
+        let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &TopicCopyPlan)| {
             !progress[*from].1 && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
         };
-        let found: BTreeSet<String> = self.partitions().filter(has_others).map(|(_, at, _)| at.topic).collect();
+        let found: BTreeSet<String> = self.partition_pairs().filter(has_others).map(|(_, at, _)| at.topic).collect();
         // A recreated topic continues after the records of the previous one.
         let found: Vec<String> = found.into_iter().filter(|topic| !copy.changes.has_copied(topic)).collect();
         if found.is_empty() {
@@ -171,7 +181,7 @@ impl CopyPlan {
     }
 }
 
-/// The topics that are meant, in their order.
+/// The selected topics, in order.
 fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, CliError> {
     if let Some(name) =
         copy.topics.iter().filter_map(NamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
@@ -187,7 +197,7 @@ fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, C
     Ok(found)
 }
 
-/// What each topic's copy is called.
+/// The source name and the target name of each topic.
 fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Result<Vec<(String, String)>, CliError> {
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut pairs = Vec::new();
@@ -209,7 +219,7 @@ fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Res
     Ok(pairs)
 }
 
-/// From where to where each partition is copied.
+/// The offset range to copy of each partition.
 fn offset_ranges(
     copy: &CopyArgs,
     names: &[String],

@@ -1,22 +1,22 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
 use crate::cli::progress::{ProgressTimer, StallDetector, format_eta, format_rate, report_interval};
-use kafkarium_client::copying::PartitionCopy;
-use kafkarium_workload::transfer::copy::CopyStatus;
+use kafkarium_client::copying::PartitionCopyTask;
+use kafkarium_workload::transfer::copy::TopicCopyProgress;
 
 /// Prints the progress of a copy to standard error.
 pub struct CopyProgressLine {
     timer: ProgressTimer,
     stall: StallDetector,
-    /// Offsets gone through when it began.
+    /// The offsets that were already copied at the start.
     initial_done: u64,
 }
 
-/// How much of a lane is done, and of how much, in offsets. What has no end counts as far as it has come.
-fn offsets_done(lane: &PartitionCopy, start: i64) -> (u64, u64) {
-    let done = u64::try_from(lane.progress.next - start).unwrap_or(0);
-    let all = lane.end.map_or(done, |end| u64::try_from(end - start).unwrap_or(0));
-    if lane.is_done() { (all, all) } else { (done, all) }
+/// The copied and the total offsets of a partition. Without an end offset, the total is the current position.
+fn offsets_done(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
+    let done = u64::try_from(copy.progress.next_offset - start).unwrap_or(0);
+    let all = copy.end.map_or(done, |end| u64::try_from(end - start).unwrap_or(0));
+    if copy.is_done() { (all, all) } else { (done, all) }
 }
 
 impl CopyProgressLine {
@@ -26,15 +26,15 @@ impl CopyProgressLine {
         CopyProgressLine { timer, stall, initial_done: u64::MAX }
     }
 
-    /// Prints the progress, if it is time. `start` is the first offset of each lane.
-    pub fn update(&mut self, status: CopyStatus<'_>, start: impl Fn(&PartitionCopy) -> i64, follows: bool) {
-        let lanes = || status.copying.copies().map(|(_, lane)| lane);
+    /// Prints the progress, if it is time. `start` is the first offset of each partition.
+    pub fn update(&mut self, status: TopicCopyProgress<'_>, start: impl Fn(&PartitionCopyTask) -> i64, follows: bool) {
+        let copies = || status.copier.tasks().map(|(_, copy)| copy);
         let (done, all) =
-            lanes().map(|lane| offsets_done(lane, start(lane))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
+            copies().map(|copy| offsets_done(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
         self.initial_done = self.initial_done.min(done);
         self.stall.update(status.received + done, || status.last_error.map(str::to_owned));
         self.timer.update(|elapsed| {
-            let copied: u64 = lanes().map(|lane| lane.progress.copied).sum();
+            let copied: u64 = copies().map(|copy| copy.progress.copied).sum();
             let rate = (done - self.initial_done) as f64 / elapsed.as_secs_f64();
             let left = match all - done {
                 0 if follows => "up to date, and following".to_owned(),

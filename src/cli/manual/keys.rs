@@ -3,31 +3,37 @@
 //! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is described once.
 
 use super::reference::escape_cell;
-use crate::cli::sections::wrap_options;
-use kafkarium_tui::keymap::{KEYMAP, KeyGroup, KeyTable, Requirement};
-use kafkarium_tui::overlays::help::sheets;
+use crate::cli::grouped_help::wrap_options;
+use kafkarium_tui::keymap::{HelpSection, HostCapability, KEYMAP, ScreenKeymap};
+use kafkarium_tui::overlays::help::pages;
 use std::fmt::Write as _;
 
-/// So many keys are in a row of a table.
+/// The number of keys in a row of a table.
 const PER_ROW: usize = 3;
 
-/// A key that so many screens have with the same meaning is described once for all.
+/// A key with the same meaning on at least this many screens is described once.
 const SHARED_SCREENS_MIN: usize = 3;
 
 /// The screens on which a key has this meaning.
-fn screens_with(shown: &str, help: &str) -> Vec<&'static str> {
-    let has = |keys: KeyTable| keys.iter().any(|(_, key, meaning)| (key, meaning) == (shown, help));
-    sheets::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
+fn screens_with(key_label: &str, help: &str) -> Vec<&'static str> {
+    let has = |keys: ScreenKeymap| keys.help_rows().any(|(_, key, meaning)| (key, meaning) == (key_label, help));
+    pages::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
 }
 
 /// How to read each screen, and the keys that only it has.
 pub(super) fn screens_section() -> String {
     let mut text = String::new();
-    for sheet in sheets::ALL {
+    for sheet in pages::ALL {
         let reading: Vec<String> = sheet.help.iter().map(|part| textwrap::fill(part, wrap_options(120))).collect();
         let _ = write!(text, "### {}\n\n{}\n\n", sheet.name, reading.join("\n\n"));
-        let own = sheet.keys.iter().filter(|(_, shown, help)| screens_with(shown, help).len() < SHARED_SCREENS_MIN);
-        write_table(&mut text, own.map(|(need, shown, help)| key_cells(*need, shown, help)).collect());
+        let own = sheet
+            .keys
+            .help_rows()
+            .filter(|(_, key_label, help)| screens_with(key_label, help).len() < SHARED_SCREENS_MIN);
+        write_table(
+            &mut text,
+            own.map(|(requirement, key_label, help)| key_cells(*requirement, key_label, help)).collect(),
+        );
     }
     text
 }
@@ -36,11 +42,11 @@ pub(super) fn screens_section() -> String {
 fn shared_keys_section() -> String {
     let mut text = "### On several screens\n\n| key | what it does | screens |\n|---|---|---|\n".to_owned();
     let mut listed = Vec::new();
-    for (_, shown, help) in sheets::ALL.iter().flat_map(|sheet| sheet.keys.iter()) {
-        let screens = screens_with(shown, help);
-        if screens.len() >= SHARED_SCREENS_MIN && !listed.contains(&(shown, help)) {
-            listed.push((shown, help));
-            let _ = writeln!(text, "| {} | {} | {} |", format_keys(shown), escape_cell(help), screens.join(", "));
+    for (_, key_label, help) in pages::ALL.iter().flat_map(|sheet| sheet.keys.help_rows()) {
+        let screens = screens_with(key_label, help);
+        if screens.len() >= SHARED_SCREENS_MIN && !listed.contains(&(key_label, help)) {
+            listed.push((key_label, help));
+            let _ = writeln!(text, "| {} | {} | {} |", format_keys(key_label), escape_cell(help), screens.join(", "));
         }
     }
     text + "\n"
@@ -49,10 +55,13 @@ fn shared_keys_section() -> String {
 /// The keys that mean the same on every screen, and those of time.
 pub(super) fn global_keys_section() -> String {
     let mut text = shared_keys_section();
-    for (title, group) in [("On every screen", KeyGroup::Everywhere), ("Time", KeyGroup::Time)] {
+    for (title, group) in [("On every screen", HelpSection::Everywhere), ("Time", HelpSection::Time)] {
         let _ = write!(text, "### {title}\n\n");
         let rows = KEYMAP.iter().filter(|binding| binding.group == group && !binding.help.is_empty());
-        write_table(&mut text, rows.map(|binding| key_cells(binding.need, binding.keys, binding.help)).collect());
+        write_table(
+            &mut text,
+            rows.map(|binding| key_cells(binding.requirement, binding.keys, binding.help)).collect(),
+        );
     }
     text
 }
@@ -68,17 +77,17 @@ fn write_table(text: &mut String, keys: Vec<String>) {
 }
 
 /// A key with its effect, as two cells.
-fn key_cells(need: Requirement, shown: &str, help: &str) -> String {
-    let where_it_works = match need {
-        Requirement::Step | Requirement::Rewind => " (simulated clusters)",
+fn key_cells(requirement: HostCapability, key_label: &str, help: &str) -> String {
+    let where_it_works = match requirement {
+        HostCapability::Step | HostCapability::Rewind => " (simulated clusters)",
         _ => "",
     };
-    format!("{} | {}{where_it_works}", format_keys(shown), escape_cell(help))
+    format!("{} | {}{where_it_works}", format_keys(key_label), escape_cell(help))
 }
 
 /// Keys as code: `j` `k`.
-fn format_keys(shown: &str) -> String {
+fn format_keys(key_label: &str) -> String {
     let mark =
         |key: &str| if ["–", "…"].contains(&key) { key.to_owned() } else { format!("`{}`", escape_cell(key)) };
-    shown.split(' ').map(mark).collect::<Vec<_>>().join(" ")
+    key_label.split(' ').map(mark).collect::<Vec<_>>().join(" ")
 }

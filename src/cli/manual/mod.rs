@@ -23,8 +23,8 @@ use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Variables of the environment that are listened to.
-const VARIABLES: &[(&str, &str)] = &[
+/// The environment variables that the program reads.
+const ENV_VARIABLES: &[(&str, &str)] = &[
     ("KAFKARIUM", "The program that the test kits start."),
     ("KAFKARIUM_BOOTSTRAP", "The bootstrap servers, as --bootstrap-server."),
     ("KAFKARIUM_CLUSTERS", "The file with the names of clusters, instead of clusters.toml."),
@@ -86,13 +86,13 @@ impl ManArgs {
         }
         match &self.dir {
             None if self.markdown => output::print_text(&reference::render_page(&super::grammar())),
-            None => escape::stdout().write_all(&main_page()?).map_err(CliError::from),
+            None => escape::stdout().write_all(&render_main_page()?).map_err(CliError::from),
             Some(folder) => {
                 std::fs::create_dir_all(folder)?;
                 let mut grammar = super::grammar().disable_help_subcommand(true);
                 grammar.build();
-                write_pages(&grammar, &page_date(), folder)?;
-                std::fs::write(folder.join("kafkarium.1"), main_page()?).map_err(CliError::from)
+                write_man_pages(&grammar, &page_date(), folder)?;
+                std::fs::write(folder.join("kafkarium.1"), render_main_page()?).map_err(CliError::from)
             }
         }
     }
@@ -105,13 +105,16 @@ fn page_date() -> String {
     at.strftime("%Y-%m-%d").to_string()
 }
 
-/// A page for a verb and for each below it.
-fn write_pages(verb: &clap::Command, date: &str, folder: &Path) -> io::Result<()> {
-    verb.get_subcommands().filter(|verb| !verb.is_hide_set()).try_for_each(|verb| write_pages(verb, date, folder))?;
-    clap_mangen::Man::new(verb.clone()).date(date).generate_to(folder).map(drop)
+/// Writes a manual page for a command and for each of its subcommands.
+fn write_man_pages(command: &clap::Command, date: &str, folder: &Path) -> io::Result<()> {
+    command
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set())
+        .try_for_each(|command| write_man_pages(command, date, folder))?;
+    clap_mangen::Man::new(command.clone()).date(date).generate_to(folder).map(drop)
 }
 
-fn main_page() -> Result<Vec<u8>, CliError> {
+fn render_main_page() -> Result<Vec<u8>, CliError> {
     let manual = clap_mangen::Man::new(super::grammar()).date(page_date());
     let mut page = Vec::new();
     manual.render_title(&mut page)?;
@@ -134,7 +137,7 @@ fn language_section() -> String {
     );
     for doc in command_docs() {
         let _ = write!(text, ".TP\n\\fB{}\\fR\n{}. ", escape_roff(&doc.usage), escape_roff(&doc.summary));
-        for paragraph in doc.long.split("\n\n").take(1) {
+        for paragraph in doc.description.split("\n\n").take(1) {
             let _ = writeln!(text, "{}", escape_roff(paragraph));
         }
         let _ = write!(text, ".br\nExample: \\fI{}\\fR\n", escape_roff(&doc.example));
@@ -151,7 +154,7 @@ fn exit_status_section() -> String {
 }
 
 fn environment_section() -> String {
-    let rows = [("ENVIRONMENT", VARIABLES), ("FILES", FILES)];
+    let rows = [("ENVIRONMENT", ENV_VARIABLES), ("FILES", FILES)];
     let mut text = String::new();
     for (section, entries) in rows {
         let _ = writeln!(text, ".SH {section}");
@@ -178,8 +181,8 @@ mod tests {
 
     #[test]
     fn the_page_lists_every_command_and_every_exit_code() {
-        let page =
-            String::from_utf8(main_page().unwrap_or_else(|failure| panic!("{}", failure.reason))).expect("UTF-8");
+        let page = String::from_utf8(render_main_page().unwrap_or_else(|failure| panic!("{}", failure.reason)))
+            .expect("UTF-8");
         for doc in command_docs() {
             assert!(page.contains(&format!("\\fB{}\\fR", escape_roff(&doc.usage))), "{}", doc.usage);
         }
@@ -189,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn roff_takes_nothing_for_a_request() {
+    fn roff_control_characters_are_escaped() {
         assert_eq!((escape_roff(".TH").as_str(), escape_roff("a\\b --c").as_str()), ("\\&.TH", "a\\eb \\-\\-c"));
     }
 }

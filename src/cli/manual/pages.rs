@@ -10,10 +10,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A part of a page: the page's file, the name in its markers, and what makes the text.
-type GeneratedPart = (&'static str, &'static str, fn() -> String);
+type GeneratedDocSection = (&'static str, &'static str, fn() -> String);
 
 /// Every part that is generated.
-const PARTS: [GeneratedPart; 8] = [
+const PARTS: [GeneratedDocSection; 8] = [
     ("compatibility.md", "apis", settings::api_table),
     ("console.md", "screens", keys::screens_section),
     ("console.md", "everywhere", keys::global_keys_section),

@@ -2,9 +2,9 @@
 //!
 //! Invariants: the page has what `--help` says, and nothing else; an option that several commands have is described once.
 
-use super::{FILES, VARIABLES};
+use super::{ENV_VARIABLES, FILES};
 use crate::cli::exit::ExitStatus;
-use crate::cli::sections;
+use crate::cli::grouped_help;
 use clap::{Arg, Command};
 use kafkarium_command::manual::{CONDITIONS, ManualSection, SECTIONS};
 use kafkarium_command::{ArgumentDoc, CommandDoc, command_docs};
@@ -32,18 +32,18 @@ const PAGES: [(&str, &str); 9] = [
 ];
 
 /// Commands for the simulator and for packages, whose options only `--help` lists.
-const IN_HELP: [&str; 4] = ["completions", "man", "replay", "sim"];
+const HELP_ONLY_COMMANDS: [&str; 4] = ["completions", "man", "replay", "sim"];
 
 /// The text above the commands that are also in the command language.
-const OPERATIONS: &str = "
+const OPERATIONS_INTRO: &str = "
 These commands work on any Kafka cluster. The [command language](#the-command-language) describes their arguments.
 ";
 
 /// The introduction of the options that several commands have.
-const SHARED: &str = "\n## Shared options\n";
+const SHARED_INTRO: &str = "\n## Shared options\n";
 
 /// The introduction of the command language.
-const LANGUAGE: &str = "
+const LANGUAGE_INTRO: &str = "
 ## The command language
 
 These commands control a cluster: its brokers, faults, topics and loads. They work after `kafkarium ctl`, at the
@@ -65,55 +65,55 @@ pub fn render_page(grammar: &Command) -> String {
     let of_section = |section: &ManualSection| -> Vec<&Command> {
         section.commands.iter().filter_map(|name| grammar.find_subcommand(name)).collect()
     };
-    let commands: Vec<&Command> = sections::SECTIONS.iter().flat_map(of_section).collect();
+    let commands: Vec<&Command> = grouped_help::SECTIONS.iter().flat_map(of_section).collect();
     let docs = command_docs();
     let shared = shared_options(&commands, &docs);
-    for section in sections::SECTIONS {
+    for section in grouped_help::SECTIONS {
         let commands = of_section(section);
-        let note = if commands.iter().any(|command| is_language_command(command)) { OPERATIONS } else { "" };
-        append(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
+        let note = if commands.iter().any(|command| is_language_command(command)) { OPERATIONS_INTRO } else { "" };
+        append_fmt(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
         for command in &commands {
             let rows = if is_language_command(command) {
                 operation_rows(command, &docs)
             } else {
                 program_command_rows(command, &shared)
             };
-            append(&mut text, format_args!("{}\n", rows.join("\n")));
+            append_fmt(&mut text, format_args!("{}\n", rows.join("\n")));
         }
         for command in commands {
             let is_on_a_page = PAGES.iter().any(|(name, _)| *name == command.get_name());
             if let Some(more) = command.get_after_long_help().filter(|_| !is_on_a_page) {
                 let more = format!("**`{}`:** {more}", command.get_name());
-                append(&mut text, format_args!("\n{}\n", textwrap::fill(&more, sections::wrap_options(120))));
+                append_fmt(&mut text, format_args!("\n{}\n", textwrap::fill(&more, grouped_help::wrap_options(120))));
             }
         }
     }
-    text.push_str(SHARED);
+    text.push_str(SHARED_INTRO);
     text.push_str("\n| option | meaning |\n|---|---|\n");
     for (title, rows) in &shared {
-        append(&mut text, format_args!("| **{title}** | |\n"));
+        append_fmt(&mut text, format_args!("| **{title}** | |\n"));
         let most = rows.iter().map(|row| row.commands.len()).max().unwrap_or(0);
         for row in rows {
             let is_of_some = row.commands.len() < most;
-            let only = if is_of_some { format!(" (only {})", code_list(&row.commands)) } else { String::new() };
-            append(&mut text, format_args!("| `{}` | {}{only} |\n", row.option.name, row.option.meaning));
+            let only = if is_of_some { format!(" (only {})", format_code_list(&row.commands)) } else { String::new() };
+            append_fmt(&mut text, format_args!("| `{}` | {}{only} |\n", row.option.name, row.option.meaning));
         }
     }
     write_language_section(&mut text, &docs, grammar);
     text.push_str("\n## Exit codes\n\n| code | meaning |\n|---|---|\n");
     for (_, code, meaning) in ExitStatus::ALL {
-        append(&mut text, format_args!("| {code} | {meaning} |\n"));
+        append_fmt(&mut text, format_args!("| {code} | {meaning} |\n"));
     }
-    for (title, rows) in [("Variables", VARIABLES), ("Files", FILES)] {
-        append(&mut text, format_args!("\n## {title}\n\n| name | meaning |\n|---|---|\n"));
-        rows.iter().for_each(|(name, meaning)| append(&mut text, format_args!("| `{name}` | {meaning} |\n")));
+    for (title, rows) in [("Variables", ENV_VARIABLES), ("Files", FILES)] {
+        append_fmt(&mut text, format_args!("\n## {title}\n\n| name | meaning |\n|---|---|\n"));
+        rows.iter().for_each(|(name, meaning)| append_fmt(&mut text, format_args!("| `{name}` | {meaning} |\n")));
     }
     text
 }
 
 /// An option as a row of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct OptionRow {
+struct OptionDocRow {
     /// The heading of its group in `--help`.
     heading: String,
     /// `--port PORT`.
@@ -123,17 +123,20 @@ struct OptionRow {
 
 /// An option with the program's commands that have it.
 #[derive(Debug)]
-struct SharedRow {
-    option: OptionRow,
+struct SharedOptionRow {
+    option: OptionDocRow,
     commands: Vec<String>,
 }
 
 /// The options of a command and of those below it, without those that the command language describes.
-fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionRow> {
-    let mut rows: Vec<OptionRow> = Vec::new();
-    let below = command.get_subcommands().filter(|below| below.get_name() != "help" && command.get_name() != "ctl");
+fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
+    let mut rows: Vec<OptionDocRow> = Vec::new();
+    let subcommand =
+        command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && command.get_name() != "ctl");
     let all = std::iter::once((command, language_doc(command, None, docs)));
-    for (command, doc) in all.chain(below.map(|below| (below, language_doc(command, Some(below), docs)))) {
+    for (command, doc) in
+        all.chain(subcommand.map(|subcommand| (subcommand, language_doc(command, Some(subcommand), docs))))
+    {
         for row in own_options(command, doc) {
             if !rows.contains(&row) {
                 rows.push(row);
@@ -144,18 +147,18 @@ fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionRow> {
 }
 
 /// The options that several commands have, by the headings of their groups.
-fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<SharedRow>)> {
-    let mut all: Vec<SharedRow> = Vec::new();
-    for command in commands.iter().filter(|command| !IN_HELP.contains(&command.get_name())) {
+fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<SharedOptionRow>)> {
+    let mut all: Vec<SharedOptionRow> = Vec::new();
+    for command in commands.iter().filter(|command| !HELP_ONLY_COMMANDS.contains(&command.get_name())) {
         for option in all_options(command, docs) {
             let name = command.get_name().to_owned();
             match all.iter_mut().find(|row| row.option == option) {
                 Some(row) => row.commands.push(name),
-                None => all.push(SharedRow { option, commands: vec![name] }),
+                None => all.push(SharedOptionRow { option, commands: vec![name] }),
             }
         }
     }
-    let mut shared: Vec<(String, Vec<SharedRow>)> = Vec::new();
+    let mut shared: Vec<(String, Vec<SharedOptionRow>)> = Vec::new();
     for row in all.into_iter().filter(|row| row.commands.len() > 1 && !row.option.heading.is_empty()) {
         match shared.iter_mut().find(|(heading, _)| *heading == row.option.heading) {
             Some((_, rows)) => rows.push(row),
@@ -166,29 +169,29 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
 }
 
 /// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
-fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedRow>)]) -> Vec<String> {
+fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedOptionRow>)]) -> Vec<String> {
     let name = command.get_name();
-    let is_shared = |row: &OptionRow| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
-    let has = |rows: &[SharedRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
+    let is_shared = |row: &OptionDocRow| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
+    let has = |rows: &[SharedOptionRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
     let groups: Vec<&str> = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.as_str()).collect();
-    let summary = escape_cell(&about(command));
+    let summary = escape_cell(&about_text(command));
     let page = PAGES.iter().find(|(command, _)| *command == name);
     let mut what = page.map_or_else(|| format!("{summary}."), |(_, page)| format!("[{summary}]({page})."));
     if name == "ctl" {
         what.push_str(" The commands are those of the [command language](#the-command-language).");
     }
-    if IN_HELP.contains(&name) {
-        append(&mut what, format_args!(" `kafkarium {name} --help` lists its options."));
+    if HELP_ONLY_COMMANDS.contains(&name) {
+        append_fmt(&mut what, format_args!(" `kafkarium {name} --help` lists its options."));
         return vec![format!("| **`kafkarium {name}`** | {what} |")];
     }
     if !groups.is_empty() {
-        append(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
+        append_fmt(&mut what, format_args!(" [Shared options](#shared-options): {}.", groups.join(", ")));
     }
-    let below = || command.get_subcommands().filter(|below| below.get_name() != "help" && name != "ctl");
-    let options: Vec<Vec<OptionRow>> = below().map(|below| own_options(below, None)).collect();
+    let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && name != "ctl");
+    let options: Vec<Vec<OptionDocRow>> = subcommand().map(|subcommand| own_options(subcommand, None)).collect();
     // Options of several subcommands are listed once, above them.
-    let is_repeated = |row: &OptionRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
-    let (arguments, mut listed): (Vec<OptionRow>, Vec<OptionRow>) =
+    let is_repeated = |row: &OptionDocRow| options.iter().filter(|rows| rows.contains(row)).count() > 1;
+    let (arguments, mut listed): (Vec<OptionDocRow>, Vec<OptionDocRow>) =
         own_options(command, None).into_iter().partition(|row| is_self_explanatory(&row.name, &row.meaning));
     for row in options.iter().flatten().filter(|row| is_repeated(row) && row.name.starts_with('-')) {
         if !listed.contains(row) {
@@ -198,10 +201,15 @@ fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedRow>)]) 
     let arguments: String = arguments.iter().map(|row| format!(" {}", row.name)).collect();
     let mut rows = vec![format!("| **`kafkarium {name}{arguments}`** | {what} |")];
     rows.extend(listed.iter().filter(|row| !is_shared(row)).map(format_row));
-    for (below, own) in below().zip(&options) {
-        let arguments: String = below.get_positionals().map(|argument| format!(" {}", value_name(argument))).collect();
-        rows.push(format!("| **`{name} {}{arguments}`** | {}. |", below.get_name(), escape_cell(&about(below))));
-        let is_own = |row: &&OptionRow| row.name.starts_with('-') && !is_shared(row) && !listed.contains(row);
+    for (subcommand, own) in subcommand().zip(&options) {
+        let arguments: String =
+            subcommand.get_positionals().map(|argument| format!(" {}", value_name(argument))).collect();
+        rows.push(format!(
+            "| **`{name} {}{arguments}`** | {}. |",
+            subcommand.get_name(),
+            escape_cell(&about_text(subcommand))
+        ));
+        let is_own = |row: &&OptionDocRow| row.name.starts_with('-') && !is_shared(row) && !listed.contains(row);
         rows.extend(own.iter().filter(is_own).map(format_row));
     }
     rows
@@ -210,25 +218,25 @@ fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedRow>)]) 
 /// A command of the program that is one of the command language, as rows: where that describes it, and what it has besides.
 fn operation_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
     let name = command.get_name();
-    let below = || command.get_subcommands().filter(|below| below.get_name() != "help");
+    let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
     let first = docs.iter().find(|doc| doc.name.split(' ').next() == Some(name.trim_end_matches('s')));
     let (title, anchor) = first.map(section_of).unwrap_or_default();
-    let what = escape_cell(&about(command));
+    let what = escape_cell(&about_text(command));
     let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{anchor}). |")];
-    for below in below() {
-        let doc = language_doc(command, Some(below), docs);
-        let full = format!("{name} {}", below.get_name());
+    for subcommand in subcommand() {
+        let doc = language_doc(command, Some(subcommand), docs);
+        let full = format!("{name} {}", subcommand.get_name());
         if doc.is_none() {
-            let value = below.get_positionals().next().map(value_name).unwrap_or_default();
-            rows.push(format!("| `{full} {value}` | {} |", escape_cell(&about(below))));
+            let value = subcommand.get_positionals().next().map(value_name).unwrap_or_default();
+            rows.push(format!("| `{full} {value}` | {} |", escape_cell(&about_text(subcommand))));
         }
-        let besides = own_options(below, doc).into_iter().filter(|row| doc.is_some() && row.name.starts_with('-'));
-        rows.extend(besides.map(|row| format!("| `{full} … {}` | {} |", row.name, row.meaning)));
+        let extra = own_options(subcommand, doc).into_iter().filter(|row| doc.is_some() && row.name.starts_with('-'));
+        rows.extend(extra.map(|row| format!("| `{full} … {}` | {} |", row.name, row.meaning)));
     }
     rows
 }
 
-fn format_row(row: &OptionRow) -> String {
+fn format_row(row: &OptionDocRow) -> String {
     format!("| `{}` | {} |", row.name, row.meaning)
 }
 
@@ -252,17 +260,17 @@ fn is_language_command(command: &Command) -> bool {
 }
 
 /// That command, or one below it: `topic list` for `topics list`.
-fn language_doc<'a>(command: &Command, below: Option<&Command>, docs: &'a [CommandDoc]) -> Option<&'a CommandDoc> {
+fn language_doc<'a>(command: &Command, subcommand: Option<&Command>, docs: &'a [CommandDoc]) -> Option<&'a CommandDoc> {
     let names = [command.get_name(), command.get_name().trim_end_matches('s')];
-    let names: Vec<String> = match below {
-        Some(below) => names.map(|name| format!("{name} {}", below.get_name())).to_vec(),
+    let names: Vec<String> = match subcommand {
+        Some(subcommand) => names.map(|name| format!("{name} {}", subcommand.get_name())).to_vec(),
         None => names.map(str::to_owned).to_vec(),
     };
     docs.iter().find(|doc| is_language_command(command) && names.contains(&doc.name))
 }
 
 /// The options and arguments of a command itself, without those that the command language describes.
-fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionRow> {
+fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow> {
     let is_described = |argument: &Arg| {
         let name = argument.get_long().map_or_else(|| value_name(argument), |long| format!("--{long}"));
         doc.is_some_and(|doc| doc.arguments.iter().any(|known| known.name == name))
@@ -274,7 +282,7 @@ fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionRow> {
 
 /// The commands of the command language: arguments, then a table for each group.
 fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Command) {
-    text.push_str(LANGUAGE);
+    text.push_str(LANGUAGE_INTRO);
     let count = |name: &str, help: &str| {
         let has =
             |doc: &&CommandDoc| doc.arguments.iter().any(|argument| argument.name == name && argument.help == help);
@@ -286,12 +294,12 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
             let row = (argument.name.as_str(), argument.help.as_str());
             if count(row.0, row.1) > 1 && !listed.contains(&row) && !is_self_explanatory(row.0, row.1) {
                 listed.push(row);
-                append(text, format_args!("| `{}` | {} |\n", with_value(&doc.usage, row.0), escape_cell(row.1)));
+                append_fmt(text, format_args!("| `{}` | {} |\n", option_usage(&doc.usage, row.0), escape_cell(row.1)));
             }
         }
     }
     for ManualSection { title, commands } in SECTIONS {
-        append(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
+        append_fmt(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
         let of_section = |doc: &&CommandDoc| doc.name.split(' ').next().is_some_and(|first| commands.contains(&first));
         for doc in docs.iter().filter(of_section) {
             write_language_command(text, doc, &listed, &program_options(doc, grammar));
@@ -301,7 +309,7 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
     text.push_str("\n| condition | what it compares |\n|---|---|\n");
     CONDITIONS
         .iter()
-        .for_each(|(example, meaning)| append(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning))));
+        .for_each(|(example, meaning)| append_fmt(text, format_args!("| `{example}` | {} |\n", escape_cell(meaning))));
 }
 
 /// The options that the program's command of the same name has too, with the same meaning.
@@ -327,9 +335,9 @@ fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, 
     let options = doc.arguments.iter().filter(|argument| !is_self_explanatory(&argument.name, &argument.help));
     let is_option = |argument: &&ArgumentDoc| argument.name.starts_with('-');
     for argument in options.clone().filter(is_option).filter(|option| is_shared(&option.name, &option.help)) {
-        append(&mut usage, format_args!(" [{}]", argument.name));
+        append_fmt(&mut usage, format_args!(" [{}]", argument.name));
     }
-    let mut parts = doc.long.split("\n\n");
+    let mut parts = doc.description.split("\n\n");
     let effect = parts.next().filter(|effect| *effect != "Changes nothing.").map(|effect| format!(" {effect}"));
     let examples: Vec<String> = std::iter::once(doc.example.as_str())
         .chain(parts)
@@ -340,16 +348,16 @@ fn write_language_command(text: &mut String, doc: &CommandDoc, shared: &[(&str, 
     let known = if program_options.is_empty() {
         String::new()
     } else {
-        format!(" Options as for [`kafkarium {}`](#records): {}.", doc.name, code_list(program_options))
+        format!(" Options as for [`kafkarium {}`](#records): {}.", doc.name, format_code_list(program_options))
     };
     let what = format!("{}.{}{known}{examples}", doc.summary, effect.unwrap_or_default());
-    append(text, format_args!("| **`{usage}`** | {} |\n", escape_cell(&what)));
+    append_fmt(text, format_args!("| **`{usage}`** | {} |\n", escape_cell(&what)));
     let is_described =
         |argument: &&ArgumentDoc| is_shared(&argument.name, &argument.help) || program_options.contains(&argument.name);
     for argument in options.filter(is_option).filter(|argument| !is_described(argument)) {
-        append(
+        append_fmt(
             text,
-            format_args!("| `{}` | {} |\n", with_value(&doc.usage, &argument.name), escape_cell(&argument.help)),
+            format_args!("| `{}` | {} |\n", option_usage(&doc.usage, &argument.name), escape_cell(&argument.help)),
         );
     }
 }
@@ -368,7 +376,7 @@ fn section_of(doc: &CommandDoc) -> (&'static str, String) {
 }
 
 /// An option with its value, as the usage has it: `--jitter DURATION`.
-fn with_value<'a>(usage: &'a str, name: &'a str) -> &'a str {
+fn option_usage<'a>(usage: &'a str, name: &'a str) -> &'a str {
     let is_full_name =
         |at: &usize| !usage[at + name.len()..].starts_with(|next: char| next.is_alphanumeric() || next == '-');
     let Some(at) = usage.match_indices(name).map(|(at, _)| at).find(is_full_name) else { return name };
@@ -377,15 +385,15 @@ fn with_value<'a>(usage: &'a str, name: &'a str) -> &'a str {
     rest[..end].trim_end()
 }
 
-fn append(text: &mut String, part: std::fmt::Arguments<'_>) {
+fn append_fmt(text: &mut String, part: std::fmt::Arguments<'_>) {
     text.write_fmt(part).expect("a string takes everything");
 }
 
-fn code_list(names: &[String]) -> String {
+fn format_code_list(names: &[String]) -> String {
     names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
 }
 
-fn about(command: &Command) -> String {
+fn about_text(command: &Command) -> String {
     command.get_about().map(ToString::to_string).unwrap_or_default()
 }
 
@@ -399,7 +407,7 @@ fn value_name(argument: &Arg) -> String {
     value.unwrap_or_else(|| argument.get_id().as_str().to_uppercase())
 }
 
-fn row(argument: &Arg) -> OptionRow {
+fn row(argument: &Arg) -> OptionDocRow {
     let short = argument.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
     let mut name = argument.get_long().map(|long| format!("{short}--{long}")).unwrap_or_default();
     if argument.is_positional() || argument.get_action().takes_values() {
@@ -408,19 +416,19 @@ fn row(argument: &Arg) -> OptionRow {
     let mut meaning = argument.get_help().map(ToString::to_string).unwrap_or_default();
     let defaults: Vec<_> = argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
     if !defaults.is_empty() && !argument.is_hide_default_value_set() {
-        append(&mut meaning, format_args!(" [default: `{}`]", defaults.join(",")));
+        append_fmt(&mut meaning, format_args!(" [default: `{}`]", defaults.join(",")));
     }
     if let Some(variable) = argument.get_env() {
-        append(&mut meaning, format_args!(" [env: `{}`]", variable.to_string_lossy()));
+        append_fmt(&mut meaning, format_args!(" [env: `{}`]", variable.to_string_lossy()));
     }
     let values = argument.get_possible_values();
     let choices: Vec<String> =
         values.iter().filter(|_| argument.get_action().takes_values()).map(format_choice).collect();
     if !choices.is_empty() {
-        append(&mut meaning, format_args!("<br>{}", choices.join("<br>")));
+        append_fmt(&mut meaning, format_args!("<br>{}", choices.join("<br>")));
     }
     let heading = argument.get_help_heading().unwrap_or_default().to_owned();
-    OptionRow { heading, name, meaning: escape_cell(&meaning) }
+    OptionDocRow { heading, name, meaning: escape_cell(&meaning) }
 }
 
 /// `csv`, with its meaning if it has one.
@@ -436,11 +444,11 @@ mod tests {
     #[test]
     fn an_option_has_its_value() {
         let usage = "spread [TOPIC] [--plan] [--throttle SIZE/s] [--batch N]";
-        assert_eq!(with_value(usage, "--throttle"), "--throttle SIZE/s");
-        assert_eq!(with_value(usage, "--plan"), "--plan");
-        assert_eq!(with_value("reassign start PARTITION --to IDS [--plan]", "--to"), "--to IDS");
-        assert_eq!(with_value("consume [--read-committed] [--read X]", "--read"), "--read X");
-        assert_eq!(with_value("kill BROKER", "BROKER"), "BROKER");
+        assert_eq!(option_usage(usage, "--throttle"), "--throttle SIZE/s");
+        assert_eq!(option_usage(usage, "--plan"), "--plan");
+        assert_eq!(option_usage("reassign start PARTITION --to IDS [--plan]", "--to"), "--to IDS");
+        assert_eq!(option_usage("consume [--read-committed] [--read X]", "--read"), "--read X");
+        assert_eq!(option_usage("kill BROKER", "BROKER"), "BROKER");
     }
 
     #[test]

@@ -3,9 +3,9 @@
 //! Invariant: a default is the value in a new cluster of three brokers, for each preset of `--timing`.
 
 use super::reference::escape_cell;
-use crate::cli::sections::wrap_options;
+use crate::cli::grouped_help::wrap_options;
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigValidator, UpdateMode};
+use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
 use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find};
 use kafkarium_engine::controller::static_config::{self, StaticConfigError};
@@ -14,7 +14,7 @@ use std::fmt::Write as _;
 
 /// How many brokers the defaults are for: some depend on it.
 const BROKERS: usize = 3;
-/// So many APIs are in a row of their table.
+/// The number of APIs in a row of their table.
 const PER_ROW: usize = 3;
 /// Phrases in the table of configurations for settings without an effect.
 const NO_EFFECT: [&str; 2] = ["without effect here", "not applied"];
@@ -63,17 +63,17 @@ pub(super) fn api_table() -> String {
 /// The settings with an effect as a table, and the names of the others. Brokers' settings have a column for when they
 /// can change, other settings one with the brokers' settings for their default. Brokers' settings that do not differ
 /// from Kafka's are listed by name only.
-fn settings_table(defs: &[ConfigDef], is_of_brokers: bool) -> String {
-    let column = if is_of_brokers { "can change" } else { "brokers' default" };
+fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
+    let column = if is_broker_table { "can change" } else { "brokers' default" };
     let mut text =
         format!("| setting | values | default | `kafka` | {column} | what it does |\n|---|---|---|---|---|---|\n");
-    let is_effective = |def: &ConfigDef| !has_no_effect(def) && !is_assigned(def) && !is_default_of_others(def);
-    let is_row = |def: &&ConfigDef| is_effective(def) && !(is_of_brokers && matches_kafka(def));
+    let is_effective = |def: &ConfigDef| !has_no_effect(def) && !is_cluster_assigned(def) && !is_synonym(def);
+    let is_row = |def: &&ConfigDef| is_effective(def) && !(is_broker_table && has_kafka_default(def));
     for def in defs.iter().filter(is_row) {
-        let [lab, kafka] = defaults(def);
+        let [lab, kafka] = default_values(def);
         let kafka = if kafka == lab { "" } else { &kafka };
-        let column = if is_of_brokers { update_time(def).to_owned() } else { synonyms(def) };
-        let (name, values, what) = (def.name, allowed_values(def), mark_names(def.doc));
+        let column = if is_broker_table { update_mode(def).to_owned() } else { format_synonyms(def) };
+        let (name, values, what) = (def.name, allowed_values(def), quote_setting_names(def.doc));
         let _ = writeln!(text, "| `{name}` | {values} | {lab} | {kafka} | {column} | {what} |");
     }
     let mut list = |title: &str, is_in: &dyn Fn(&ConfigDef) -> bool| {
@@ -83,18 +83,19 @@ fn settings_table(defs: &[ConfigDef], is_of_brokers: bool) -> String {
             let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrap_options(120)));
         }
     };
-    if is_of_brokers {
-        let is_listed = |def: &ConfigDef, update| is_effective(def) && matches_kafka(def) && update_time(def) == update;
+    if is_broker_table {
+        let is_listed =
+            |def: &ConfigDef, update| is_effective(def) && has_kafka_default(def) && update_mode(def) == update;
         list("With Kafka's meaning and default, set at the start", &|def| is_listed(def, AT_START));
         list("With Kafka's meaning and default, changeable at any time", &|def| is_listed(def, ANY_TIME));
     }
-    list("Accepted and shown, but without effect", &|def| has_no_effect(def) && !is_assigned(def));
-    list("Set by the cluster for each broker, and read-only", &is_assigned);
+    list("Accepted and shown, but without effect", &|def| has_no_effect(def) && !is_cluster_assigned(def));
+    list("Set by the cluster for each broker, and read-only", &is_cluster_assigned);
     text
 }
 
-/// A line of the table with the names in it marked as such.
-fn mark_names(doc: &str) -> String {
+/// Formats the setting names in a description as code.
+fn quote_setting_names(doc: &str) -> String {
     let is_name = |word: &str| {
         word.starts_with("__")
             || [ConfigScope::Topic, ConfigScope::Broker].iter().any(|scope| find(*scope, word).is_some())
@@ -117,33 +118,33 @@ fn has_no_effect(def: &ConfigDef) -> bool {
 }
 
 /// Whether a broker's setting is only the default of a topic's or a group's, whose row names it.
-fn is_default_of_others(def: &ConfigDef) -> bool {
+fn is_synonym(def: &ConfigDef) -> bool {
     let mut others = TOPIC_CONFIGS.iter().chain(GROUP_CONFIGS);
     def.scope == ConfigScope::Broker
         && others.any(|other| other.synonyms.iter().any(|synonym| synonym.name == def.name))
 }
 
 /// Whether a setting has Kafka's default with every `--timing`, and its text names no difference from Kafka.
-fn matches_kafka(def: &ConfigDef) -> bool {
+fn has_kafka_default(def: &ConfigDef) -> bool {
     let is_different = ["Kafka", "kafkarium", "here", "--"].iter().any(|word| def.doc.contains(word));
     let default = def.default.map_or_else(|| "not set".to_owned(), |value| format_value(def.name, value));
-    !is_different && defaults(def).iter().all(|value| *value == default)
+    !is_different && default_values(def).iter().all(|value| *value == default)
 }
 
 /// The brokers' configurations with the default of a topic's or a group's, in the order in which they count.
-fn synonyms(def: &ConfigDef) -> String {
-    let of_broker = |name| find(ConfigScope::Broker, name).filter(|def| def.update == UpdateMode::ReadOnly);
+fn format_synonyms(def: &ConfigDef) -> String {
+    let of_broker = |name| find(ConfigScope::Broker, name).filter(|def| def.update == ConfigUpdateMode::ReadOnly);
     let one = |name| format!("`{name}`{}", if of_broker(name).is_some() { " (at start)" } else { "" });
     def.synonyms.iter().map(|synonym| one(synonym.name)).collect::<Vec<_>>().join(", ")
 }
 
 /// When a broker's configuration may change.
-fn update_time(def: &ConfigDef) -> &'static str {
-    if def.update == UpdateMode::ReadOnly { AT_START } else { ANY_TIME }
+fn update_mode(def: &ConfigDef) -> &'static str {
+    if def.update == ConfigUpdateMode::ReadOnly { AT_START } else { ANY_TIME }
 }
 
 /// Whether the cluster assigns the value to each broker, so that users cannot set it.
-fn is_assigned(def: &ConfigDef) -> bool {
+fn is_cluster_assigned(def: &ConfigDef) -> bool {
     if def.scope != ConfigScope::Broker {
         return false;
     }
@@ -152,7 +153,7 @@ fn is_assigned(def: &ConfigDef) -> bool {
 }
 
 /// The default with `--timing lab`, and with `--timing kafka`.
-fn defaults(def: &ConfigDef) -> [String; 2] {
+fn default_values(def: &ConfigDef) -> [String; 2] {
     [Timing::Lab, Timing::Kafka].map(|timing| {
         let cluster = ClusterConfig::preset(timing, "", BROKERS);
         let own = static_config::static_value(&cluster, def.name).filter(|_| def.synonyms.is_empty());
@@ -223,7 +224,7 @@ mod tests {
 
     #[test]
     fn defaults_are_those_that_a_cluster_starts_with() {
-        let of = |scope, name| defaults(find(scope, name).expect("it is in the table"));
+        let of = |scope, name| default_values(find(scope, name).expect("it is in the table"));
         assert_eq!(of(ConfigScope::Broker, "broker.session.timeout.ms"), ["`600`", "`9000`"]);
         assert_eq!(of(ConfigScope::Topic, "min.insync.replicas"), ["`2`", "`2`"], "the brokers' value, not Kafka's");
         assert_eq!(of(ConfigScope::Group, "consumer.session.timeout.ms"), ["`10000`", "`45000`"]);
@@ -239,7 +240,7 @@ mod tests {
 
     #[test]
     fn only_differences_from_kafka_have_a_row() {
-        let is_listed = |name| matches_kafka(find(ConfigScope::Broker, name).expect("it is in the table"));
+        let is_listed = |name| has_kafka_default(find(ConfigScope::Broker, name).expect("it is in the table"));
         assert!(is_listed("max.connections") && is_listed("connections.max.idle.ms"));
         assert!(!is_listed("broker.session.timeout.ms"), "its default is shorter than Kafka's");
         assert!(!is_listed("leader.imbalance.per.broker.percentage"), "its text names a difference");
@@ -247,13 +248,13 @@ mod tests {
 
     #[test]
     fn names_are_marked() {
-        assert_eq!(mark_names("Default of retention.ms, in hours."), "Default of `retention.ms`, in hours.");
-        assert_eq!(mark_names("Partitions of __consumer_offsets."), "Partitions of `__consumer_offsets`.");
+        assert_eq!(quote_setting_names("Default of retention.ms, in hours."), "Default of `retention.ms`, in hours.");
+        assert_eq!(quote_setting_names("Partitions of __consumer_offsets."), "Partitions of `__consumer_offsets`.");
     }
 
     #[test]
-    fn what_the_cluster_gives_is_no_setting() {
-        assert!(BROKER_CONFIGS.iter().any(|def| is_assigned(def) && def.name == "node.id"));
-        assert!(BROKER_CONFIGS.iter().any(|def| !is_assigned(def) && def.name == "num.partitions"));
+    fn cluster_assigned_values_are_not_listed() {
+        assert!(BROKER_CONFIGS.iter().any(|def| is_cluster_assigned(def) && def.name == "node.id"));
+        assert!(BROKER_CONFIGS.iter().any(|def| !is_cluster_assigned(def) && def.name == "num.partitions"));
     }
 }

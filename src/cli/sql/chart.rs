@@ -1,30 +1,30 @@
 //! Draws the last column of a result as a chart.
 
-use super::print::{ResultOutput, print_written};
-use super::progress::ProgressTicker;
+use super::print::{SqlStdout, print_written_count};
+use super::progress::QueryProgressPrinter;
 use crate::cli::output;
 use kafkarium_sql::cell::{format_cell, to_number};
 use kafkarium_sql::{RowSink, ValueRef};
-use kafkarium_tui::widgets::chart::{ChartPoint, parse_position, render_chart};
+use kafkarium_tui::widgets::chart::{ChartPoint, parse_x_value, render_chart};
 use std::io::{self, IsTerminal};
 
 /// The width of a chart without a terminal.
 const WIDTH: u16 = 80;
-/// Rows of a picture of a line, with its title.
+/// The rows of a line chart, with its title.
 const HEIGHT: u16 = 17;
 /// Rows that are drawn; more would not be seen.
 const ROWS_MAX: usize = 100_000;
 
 /// Collects the rows of a result, and draws its last column as a chart.
 pub(super) struct ChartPrinter<'a> {
-    out: ResultOutput<'a>,
+    out: SqlStdout<'a>,
     columns: Vec<String>,
     points: Vec<ChartPoint>,
 }
 
 impl<'a> ChartPrinter<'a> {
-    pub fn new(ticker: &'a ProgressTicker) -> ChartPrinter<'a> {
-        ChartPrinter { out: ResultOutput::new(ticker), columns: Vec::new(), points: Vec::new() }
+    pub fn new(ticker: &'a QueryProgressPrinter) -> ChartPrinter<'a> {
+        ChartPrinter { out: SqlStdout::new(ticker), columns: Vec::new(), points: Vec::new() }
     }
 }
 
@@ -48,7 +48,7 @@ impl RowSink for ChartPrinter<'_> {
             return wrong(format!("a chart of more than {ROWS_MAX} rows: group them, or take fewer"));
         }
         let label: Vec<String> = names.iter().map(|cell| format_cell(*cell)).collect();
-        let at = names.first().and_then(|cell| to_number(*cell).or_else(|| parse_position(&format_cell(*cell))));
+        let at = names.first().and_then(|cell| to_number(*cell).or_else(|| parse_x_value(&format_cell(*cell))));
         self.points.push(ChartPoint { label: label.join(" "), at, value });
         Ok(())
     }
@@ -68,6 +68,6 @@ impl RowSink for ChartPrinter<'_> {
     }
 
     fn on_written(&mut self, records: u64) {
-        print_written(records);
+        print_written_count(records);
     }
 }

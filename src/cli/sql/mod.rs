@@ -11,25 +11,25 @@ mod progress;
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
-use super::formulas::{EXACT_CELLS_HELP, Formulas};
-use super::input::DecodingReader;
+use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
+use super::input::BomDecodingReader;
 use super::output;
 use super::progress::report_interval;
-use super::schemas::SchemaArgs;
+use super::schemas::RegistryUrlArgs;
 use super::signals::shutdown_flag;
 use chart::ChartPrinter;
 use clap::{Args, ValueEnum};
-use kafkarium_client::consumer::OffsetReset;
-use kafkarium_cluster::control_socket::ControlClient;
+use kafkarium_client::consumer::OffsetResetStrategy;
+use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_cluster::data_dir;
 use kafkarium_command::AutoOffsetReset;
 use kafkarium_command::values::pluralize;
-use kafkarium_sql::decoding::Decoder;
-use kafkarium_sql::follow::FollowProgress;
+use kafkarium_sql::decoding::CellDecoder;
+use kafkarium_sql::follow::StreamQueryProgress;
 use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession};
 use kafkarium_text::saved_queries;
-use print::{CsvPrinter, JsonPrinter, TablePrinter};
-use progress::ProgressTicker;
+use print::{CsvRowPrinter, JsonRowPrinter, TableRowPrinter};
+use progress::QueryProgressPrinter;
 use serde_json::Value;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -48,7 +48,7 @@ with dots or dashes in double quotes, and text in single quotes. value->>'city' 
 
 /// How results are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum ResultFormat {
+pub enum SqlOutputFormat {
     /// A table for people
     #[default]
     Text,
@@ -84,10 +84,10 @@ pub struct SqlArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
-    schemas: SchemaArgs,
+    schemas: RegistryUrlArgs,
     /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = ResultFormat::Text, help_heading = "Output")]
-    output: ResultFormat,
+    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = SqlOutputFormat::Text, help_heading = "Output")]
+    output: SqlOutputFormat,
     #[arg(long, help = EXACT_CELLS_HELP, help_heading = "Output")]
     exact_cells: bool,
     /// Draw the last column as a chart: bars, or a line if the first column is a time or a growing number
@@ -100,22 +100,22 @@ impl SqlArgs {
     pub fn run(&self) -> CliResult {
         let sql = self.statements()?;
         let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(CliError::internal)?));
-        let access = self.cluster.connection_config()?;
-        let decoder = Arc::new(Decoder::new(self.schemas.schema_cache(&self.cluster)?));
-        let opened = SqlSession::open(access, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
+        let config = self.cluster.connection_config()?;
+        let decoder = Arc::new(CellDecoder::new(self.schemas.schema_cache(&self.cluster)?));
+        let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
         if self.follow {
             return self.run_follow(&mut session, &sql);
         }
-        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
-        let mut formulas = Formulas::new(self.exact_cells);
+        let ticker = QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
+        let mut formulas = CsvFormulaEscaper::new(self.exact_cells);
         let mut rows = self.row_sink(&ticker, &mut formulas);
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
         drop(rows);
         ticker.stop();
         formulas.report();
-        print_notes(&monitor);
+        print_query_warnings(&monitor);
         if let Some((errors, message)) = decoder.schema_errors() {
             let some = pluralize(usize::try_from(errors).unwrap_or(usize::MAX), "value");
             output::print_notice(&format!("{some} could not be decoded, and stays in bytes; the first: {message}"));
@@ -126,17 +126,18 @@ impl SqlArgs {
     fn run_follow(&self, session: &mut SqlSession, sql: &str) -> CliResult {
         self.cluster.check_writable()?;
         let reset = match self.reset {
-            AutoOffsetReset::Earliest => OffsetReset::Earliest,
-            AutoOffsetReset::Latest => OffsetReset::Latest,
-            AutoOffsetReset::None => OffsetReset::Fail,
+            AutoOffsetReset::Earliest => OffsetResetStrategy::Earliest,
+            AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
+            AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
         let group =
             self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
         let pause = report_interval();
-        let mut last_report = (FollowProgress::default(), Instant::now());
-        let describe =
-            |progress: FollowProgress| format!("{group}: {} records read, {} written", progress.read, progress.written);
-        let mut on_progress = |progress: FollowProgress, error: Option<&str>| {
+        let mut last_report = (StreamQueryProgress::default(), Instant::now());
+        let describe = |progress: StreamQueryProgress| {
+            format!("{group}: {} records read, {} written", progress.read, progress.written)
+        };
+        let mut on_progress = |progress: StreamQueryProgress, error: Option<&str>| {
             if let Some(reason) = error {
                 output::print_notice(&format!("{group}: {reason}; beginning again from what is committed."));
             } else if progress != last_report.0 && last_report.1.elapsed() > pause {
@@ -144,7 +145,8 @@ impl SqlArgs {
                 output::print_notice(&describe(progress));
             }
         };
-        let ended = session.follow(sql, &group, reset, &mut on_progress).map_err(|error| self.to_cli_error(error))?;
+        let ended =
+            session.run_continuous(sql, &group, reset, &mut on_progress).map_err(|error| self.to_cli_error(error))?;
         output::print_notice(&describe(ended));
         Ok(())
     }
@@ -169,7 +171,7 @@ impl SqlArgs {
         let sql = match &self.query {
             Some(query) if query != "-" => query.clone(),
             _ if io::stdin().is_terminal() => String::new(),
-            _ => io::read_to_string(DecodingReader::new(io::stdin()))?,
+            _ => io::read_to_string(BomDecodingReader::new(io::stdin()))?,
         };
         match sql.trim() {
             "" => Err(CliError::usage("no query: kafkarium sql \"select * from orders limit 10\"")),
@@ -177,12 +179,16 @@ impl SqlArgs {
         }
     }
 
-    fn row_sink<'a>(&self, ticker: &'a ProgressTicker, formulas: &'a mut Formulas) -> Box<dyn RowSink + 'a> {
+    fn row_sink<'a>(
+        &self,
+        ticker: &'a QueryProgressPrinter,
+        formulas: &'a mut CsvFormulaEscaper,
+    ) -> Box<dyn RowSink + 'a> {
         match self.output {
             _ if self.chart => Box::new(ChartPrinter::new(ticker)),
-            ResultFormat::Text => Box::new(TablePrinter::new(ticker)),
-            ResultFormat::Json => Box::new(JsonPrinter::new(ticker)),
-            ResultFormat::Csv => Box::new(CsvPrinter::new(ticker, formulas)),
+            SqlOutputFormat::Text => Box::new(TableRowPrinter::new(ticker)),
+            SqlOutputFormat::Json => Box::new(JsonRowPrinter::new(ticker)),
+            SqlOutputFormat::Csv => Box::new(CsvRowPrinter::new(ticker, formulas)),
         }
     }
 }
@@ -193,19 +199,19 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
         "kafkarium_facts: only a cluster that kafkarium hosts reports its history; \
          the console of `kafkarium attach` has what it sees (`S`)",
     )?;
-    let response = ControlClient::connect(&socket).and_then(|mut host| host.events());
+    let response = ControlSocketClient::connect(&socket).and_then(|mut host| host.events());
     response.unwrap_or_else(|error| Err(error.to_string())).map_err(|reason| format!("kafkarium_facts: {reason}"))
 }
 
 /// Prints notes about a result.
-fn print_notes(monitor: &QueryMonitor) {
+fn print_query_warnings(monitor: &QueryMonitor) {
     if let (values, not_json @ 1..) = monitor.json_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = pluralize(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
         output::print_notice(&format!(
             "{some} of {values} {is} no JSON: -> and ->> give null for {them}, and json_each no rows."
         ));
-        if monitor.needs_schemas() {
+        if monitor.needs_registry() {
             output::print_notice("Some values have a schema: use --schema-registry to decode them.");
         }
     }

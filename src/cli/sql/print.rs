@@ -3,13 +3,13 @@
 //! Invariants: a record cannot send control sequences to a terminal, nor formulas to a spreadsheet.
 //! A column with bytes is called `NAME_hex` in JSON, as in `consume`.
 
-use super::progress::ProgressTicker;
-use crate::cli::formulas::Formulas;
+use super::progress::QueryProgressPrinter;
+use crate::cli::formulas::CsvFormulaEscaper;
 use crate::cli::output;
 use kafkarium_command::values::pluralize;
 use kafkarium_sql::cell::format_cell;
 use kafkarium_sql::{RowSink, ValueRef};
-use kafkarium_text::escape::{self, Escaping};
+use kafkarium_text::escape::{self, EscapingWriter};
 use std::io::{self, BufWriter, Stdout, Write};
 use unicode_width::UnicodeWidthStr;
 
@@ -17,14 +17,14 @@ use unicode_width::UnicodeWidthStr;
 const MEASURED_ROWS: usize = 1_000;
 
 /// Buffered standard output without the progress line.
-pub(super) struct ResultOutput<'a> {
-    ticker: &'a ProgressTicker,
-    stdout: BufWriter<Escaping<Stdout>>,
+pub(super) struct SqlStdout<'a> {
+    ticker: &'a QueryProgressPrinter,
+    stdout: BufWriter<EscapingWriter<Stdout>>,
 }
 
-impl<'a> ResultOutput<'a> {
-    pub fn new(ticker: &'a ProgressTicker) -> ResultOutput<'a> {
-        ResultOutput { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::stdout()) }
+impl<'a> SqlStdout<'a> {
+    pub fn new(ticker: &'a QueryProgressPrinter) -> SqlStdout<'a> {
+        SqlStdout { ticker, stdout: BufWriter::with_capacity(1 << 16, escape::stdout()) }
     }
 
     /// Writes, after the progress line was cleared.
@@ -40,24 +40,24 @@ impl<'a> ResultOutput<'a> {
     }
 }
 
-pub(super) fn print_written(records: u64) {
+pub(super) fn print_written_count(records: u64) {
     output::print_notice(&format!("{} written.", pluralize(usize::try_from(records).unwrap_or(usize::MAX), "record")));
 }
 
 /// A table in columns. The first rows determine their widths.
-pub(super) struct TablePrinter<'a> {
-    out: ResultOutput<'a>,
+pub(super) struct TableRowPrinter<'a> {
+    out: SqlStdout<'a>,
     widths: Vec<usize>,
     /// Columns of numbers, which are aligned to the right.
     are_numbers: Vec<bool>,
-    waiting: Vec<Vec<String>>,
+    buffered: Vec<Vec<String>>,
     is_measured: bool,
 }
 
-impl<'a> TablePrinter<'a> {
-    pub fn new(ticker: &'a ProgressTicker) -> TablePrinter<'a> {
-        let (widths, are_numbers, waiting) = (Vec::new(), Vec::new(), Vec::new());
-        TablePrinter { out: ResultOutput::new(ticker), widths, are_numbers, waiting, is_measured: false }
+impl<'a> TableRowPrinter<'a> {
+    pub fn new(ticker: &'a QueryProgressPrinter) -> TableRowPrinter<'a> {
+        let (widths, are_numbers, buffered) = (Vec::new(), Vec::new(), Vec::new());
+        TableRowPrinter { out: SqlStdout::new(ticker), widths, are_numbers, buffered, is_measured: false }
     }
 
     fn format_line(&self, cells: &[String]) -> String {
@@ -73,14 +73,14 @@ impl<'a> TablePrinter<'a> {
         line
     }
 
-    fn flush_measured(&mut self) -> io::Result<()> {
+    fn flush_buffered(&mut self) -> io::Result<()> {
         self.is_measured = true;
-        for row in &self.waiting {
+        for row in &self.buffered {
             for (width, cell) in self.widths.iter_mut().zip(row) {
                 *width = (*width).max(cell.width());
             }
         }
-        for row in std::mem::take(&mut self.waiting) {
+        for row in std::mem::take(&mut self.buffered) {
             let line = self.format_line(&row);
             self.out.write(line.as_bytes())?;
         }
@@ -88,10 +88,10 @@ impl<'a> TablePrinter<'a> {
     }
 }
 
-impl RowSink for TablePrinter<'_> {
+impl RowSink for TableRowPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
         (self.widths, self.are_numbers) = (vec![0; columns.len()], vec![true; columns.len()]);
-        (self.waiting, self.is_measured) = (vec![columns.to_vec()], false);
+        (self.buffered, self.is_measured) = (vec![columns.to_vec()], false);
         Ok(())
     }
 
@@ -104,31 +104,31 @@ impl RowSink for TablePrinter<'_> {
         for (is_number, cell) in self.are_numbers.iter_mut().zip(cells) {
             *is_number &= !matches!(cell, ValueRef::Text(_) | ValueRef::Blob(_));
         }
-        self.waiting.push(row);
-        if self.waiting.len() > MEASURED_ROWS { self.flush_measured() } else { Ok(()) }
+        self.buffered.push(row);
+        if self.buffered.len() > MEASURED_ROWS { self.flush_buffered() } else { Ok(()) }
     }
 
     fn end(&mut self) -> io::Result<()> {
         if !self.is_measured {
-            self.flush_measured()?;
+            self.flush_buffered()?;
         }
         self.out.flush()
     }
 
     fn on_written(&mut self, records: u64) {
-        print_written(records);
+        print_written_count(records);
     }
 }
 
-/// An object a row, its fields in the order of the columns.
-pub(super) struct JsonPrinter<'a> {
-    out: ResultOutput<'a>,
+/// Prints each row as a JSON object, with its fields in the order of the columns.
+pub(super) struct JsonRowPrinter<'a> {
+    out: SqlStdout<'a>,
     columns: Vec<String>,
 }
 
-impl<'a> JsonPrinter<'a> {
-    pub fn new(ticker: &'a ProgressTicker) -> JsonPrinter<'a> {
-        JsonPrinter { out: ResultOutput::new(ticker), columns: Vec::new() }
+impl<'a> JsonRowPrinter<'a> {
+    pub fn new(ticker: &'a QueryProgressPrinter) -> JsonRowPrinter<'a> {
+        JsonRowPrinter { out: SqlStdout::new(ticker), columns: Vec::new() }
     }
 }
 
@@ -149,7 +149,7 @@ fn row_to_json(columns: &[String], cells: &[ValueRef<'_>]) -> String {
     format!("{{{}}}", columns.iter().zip(cells).map(field).collect::<Vec<_>>().join(","))
 }
 
-impl RowSink for JsonPrinter<'_> {
+impl RowSink for JsonRowPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
         self.columns = columns.to_vec();
         Ok(())
@@ -165,19 +165,19 @@ impl RowSink for JsonPrinter<'_> {
     }
 
     fn on_written(&mut self, records: u64) {
-        print_written(records);
+        print_written_count(records);
     }
 }
 
-/// Values with commas between, as RFC 4180 has it, but for the ends of lines.
-pub(super) struct CsvPrinter<'a> {
-    out: ResultOutput<'a>,
-    formulas: &'a mut Formulas,
+/// Prints rows as CSV (RFC 4180, but with LF line endings).
+pub(super) struct CsvRowPrinter<'a> {
+    out: SqlStdout<'a>,
+    formulas: &'a mut CsvFormulaEscaper,
 }
 
-impl<'a> CsvPrinter<'a> {
-    pub fn new(ticker: &'a ProgressTicker, formulas: &'a mut Formulas) -> CsvPrinter<'a> {
-        CsvPrinter { out: ResultOutput::new(ticker), formulas }
+impl<'a> CsvRowPrinter<'a> {
+    pub fn new(ticker: &'a QueryProgressPrinter, formulas: &'a mut CsvFormulaEscaper) -> CsvRowPrinter<'a> {
+        CsvRowPrinter { out: SqlStdout::new(ticker), formulas }
     }
 
     fn write_line<'c>(&mut self, cells: impl Iterator<Item = ValueRef<'c>>) -> io::Result<()> {
@@ -193,7 +193,7 @@ impl<'a> CsvPrinter<'a> {
     }
 }
 
-impl RowSink for CsvPrinter<'_> {
+impl RowSink for CsvRowPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
         self.write_line(columns.iter().map(|name| ValueRef::Text(name.as_bytes())))
     }
@@ -207,7 +207,7 @@ impl RowSink for CsvPrinter<'_> {
     }
 
     fn on_written(&mut self, records: u64) {
-        print_written(records);
+        print_written_count(records);
     }
 }
 

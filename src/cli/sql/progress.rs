@@ -11,7 +11,7 @@ use std::time::Instant;
 
 /// A thread that prints the progress of a query to standard error.
 #[derive(Debug)]
-pub struct ProgressTicker {
+pub struct QueryProgressPrinter {
     /// Rows are printed to the same screen, so no progress line follows.
     is_suppressed: Arc<AtomicBool>,
     /// Dropped when it is over.
@@ -19,7 +19,7 @@ pub struct ProgressTicker {
     thread: JoinHandle<()>,
 }
 
-/// How far it has come after so many seconds.
+/// Formats the progress of a query after this many seconds.
 fn format_progress(progress: QueryProgress, seconds: f64) -> String {
     let rate = progress.done as f64 / seconds.max(0.001);
     let left = progress.total.saturating_sub(progress.done);
@@ -28,24 +28,24 @@ fn format_progress(progress: QueryProgress, seconds: f64) -> String {
     format!("{percent} %, {} records read, {}, {when}", progress.read, format_rate(rate))
 }
 
-impl ProgressTicker {
-    /// Tells from now on how a query goes.
+impl QueryProgressPrinter {
+    /// Starts to print the progress of a query.
     ///
     /// # Errors
     /// If there is no thread for it.
-    pub fn start(monitor: Arc<QueryMonitor>) -> io::Result<ProgressTicker> {
+    pub fn start(monitor: Arc<QueryMonitor>) -> io::Result<QueryProgressPrinter> {
         let (stop, ended) = mpsc::channel();
         let is_suppressed = Arc::new(AtomicBool::new(false));
-        let (suppressed, began) = (Arc::clone(&is_suppressed), Instant::now());
+        let (suppressed, started_at) = (Arc::clone(&is_suppressed), Instant::now());
         let thread = std::thread::Builder::new().name("progress".to_owned()).spawn(move || {
             while ended.recv_timeout(report_interval()) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let progress = monitor.progress();
                 if progress.done < progress.total && !suppressed.load(Ordering::Acquire) {
-                    output::print_progress(&format_progress(progress, began.elapsed().as_secs_f64()));
+                    output::print_progress(&format_progress(progress, started_at.elapsed().as_secs_f64()));
                 }
             }
         })?;
-        Ok(ProgressTicker { is_suppressed, stop, thread })
+        Ok(QueryProgressPrinter { is_suppressed, stop, thread })
     }
 
     /// Rows are about to be written.

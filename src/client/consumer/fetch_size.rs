@@ -19,23 +19,27 @@ const SLOW_MS: u64 = 2_000;
 
 /// Adapts the size of fetches to the speed of the network, and rotates the first partition.
 #[derive(Debug, Clone)]
-pub struct FetchSizer {
-    bytes: u32,
+pub struct AdaptiveFetchSize {
+    limit: u32,
     bytes_max: u32,
     /// The partition that comes first in the next request.
     first_partition: TopicPartition,
 }
 
-impl FetchSizer {
+impl AdaptiveFetchSize {
     /// The sizer of a new connection, with the maximum of the limit.
-    pub fn new(bytes_max: u32) -> FetchSizer {
+    pub fn new(bytes_max: u32) -> AdaptiveFetchSize {
         // Before every partition that there is.
-        FetchSizer { bytes: INITIAL_BYTES.min(bytes_max), bytes_max, first_partition: TopicPartition::new("", 0) }
+        AdaptiveFetchSize {
+            limit: INITIAL_BYTES.min(bytes_max),
+            bytes_max,
+            first_partition: TopicPartition::new("", 0),
+        }
     }
 
     /// The current limit, in bytes.
-    pub fn bytes(&self) -> u32 {
-        self.bytes
+    pub fn limit(&self) -> u32 {
+        self.limit
     }
 
     /// The first partition of a request, or the first one after it.
@@ -44,23 +48,23 @@ impl FetchSizer {
     }
 
     /// Adapts the limit to a response with its size and duration; `served` is the first partition with records in it.
-    pub fn on_response(&mut self, after_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
-        if bytes < self.bytes as usize / 2 {
+    pub fn on_response(&mut self, latency_ms: u64, bytes: usize, served: Option<&TopicPartition>) {
+        if bytes < self.limit as usize / 2 {
             return;
         }
         if let Some(TopicPartition { topic, partition }) = served {
             self.first_partition = TopicPartition::new(topic, partition + 1);
         }
-        if after_ms <= QUICK_MS {
-            self.bytes = self.bytes.saturating_mul(2).min(self.bytes_max);
-        } else if after_ms > SLOW_MS {
-            self.bytes = (self.bytes / 2).max(MIN_BYTES.min(self.bytes_max));
+        if latency_ms <= QUICK_MS {
+            self.limit = self.limit.saturating_mul(2).min(self.bytes_max);
+        } else if latency_ms > SLOW_MS {
+            self.limit = (self.limit / 2).max(MIN_BYTES.min(self.bytes_max));
         }
     }
 
     /// Adapts the limit to a timeout.
     pub fn on_timeout(&mut self) {
-        self.bytes = (self.bytes / 2).max(MIN_BYTES.min(self.bytes_max));
+        self.limit = (self.limit / 2).max(MIN_BYTES.min(self.bytes_max));
     }
 }
 
@@ -70,24 +74,24 @@ mod tests {
 
     #[test]
     fn the_fetch_size_rises_on_a_fast_network_and_falls_on_a_slow_one() {
-        let mut sizer = FetchSizer::new(8 << 20);
+        let mut sizer = AdaptiveFetchSize::new(8 << 20);
         let first = TopicPartition::new("t", 0);
         for _ in 0..10 {
-            sizer.on_response(5, sizer.bytes() as usize, Some(&first));
+            sizer.on_response(5, sizer.limit() as usize, Some(&first));
         }
-        assert_eq!(sizer.bytes(), 8 << 20, "as much as is allowed");
+        assert_eq!(sizer.limit(), 8 << 20, "as much as is allowed");
         sizer.on_response(1, 100, Some(&first));
-        assert_eq!(sizer.bytes(), 8 << 20, "a small answer says nothing");
+        assert_eq!(sizer.limit(), 8 << 20, "a small response does not change the limit");
         // 200 kB a second.
         for _ in 0..10 {
-            sizer.on_response(u64::from(sizer.bytes()) / 200, sizer.bytes() as usize, Some(&first));
+            sizer.on_response(u64::from(sizer.limit()) / 200, sizer.limit() as usize, Some(&first));
         }
-        assert_eq!(sizer.bytes(), 256 << 10, "1.3 seconds");
+        assert_eq!(sizer.limit(), 256 << 10, "1.3 seconds");
     }
 
     #[test]
     fn partitions_rotate_when_one_fills_the_response() {
-        let mut sizer = FetchSizer::new(1 << 20);
+        let mut sizer = AdaptiveFetchSize::new(1 << 20);
         sizer.on_response(5, 100, Some(&TopicPartition::new("t", 3)));
         assert_eq!(sizer.first_partition(), &TopicPartition::new("", 0));
         sizer.on_response(5, 1 << 20, Some(&TopicPartition::new("t", 3)));

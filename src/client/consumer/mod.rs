@@ -14,9 +14,9 @@ pub mod validation;
 
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::producer::is_retriable;
-use crate::throttle::BrokerThrottles;
+use crate::throttle::ThrottleDeadlines;
 use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
-use fetch_size::FetchSizer;
+use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, ListOffsetsRequest};
@@ -27,7 +27,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
-use preferred_replica::PreferredReplica;
+use preferred_replica::PreferredReadReplica;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
@@ -48,7 +48,7 @@ pub enum StartOffset {
 
 /// What to do without a committed offset, or if the offset does not exist (`auto.offset.reset`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum OffsetReset {
+pub enum OffsetResetStrategy {
     /// Start at the first available record.
     #[default]
     Earliest,
@@ -66,7 +66,7 @@ pub struct ConsumerOptions {
     /// The partitions of each topic to read; all if empty.
     pub partitions: Vec<i32>,
     /// What to do when an offset is out of range.
-    pub reset: OffsetReset,
+    pub reset: OffsetResetStrategy,
     /// Whether records of aborted and open transactions are left out.
     pub read_committed: bool,
     /// How long a broker may delay a response, in milliseconds (`fetch.max.wait.ms`).
@@ -88,7 +88,7 @@ impl Default for ConsumerOptions {
         ConsumerOptions {
             start: StartOffset::Latest,
             partitions: Vec::new(),
-            reset: OffsetReset::Earliest,
+            reset: OffsetResetStrategy::Earliest,
             read_committed: false,
             max_wait_ms: 250,
             max_bytes: 8 * 1024 * 1024,
@@ -111,7 +111,7 @@ pub struct ConsumerRecord {
 
 /// A fetched batch that is not decoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConsumerBatch {
+pub struct FetchedBatch {
     pub partition: TopicPartition,
     pub batch: Batch,
     /// Its records before this offset were not requested.
@@ -119,12 +119,12 @@ pub struct ConsumerBatch {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum PendingRequest {
+enum ConsumerRequestKind {
     Metadata,
     /// The start offsets of partitions, for the assignment with this number.
     Offsets(Vec<TopicPartition>, u64),
     /// Whether positions are in another leader's log.
-    Validation(BTreeMap<TopicPartition, validation::PendingValidation>),
+    Validation(BTreeMap<TopicPartition, validation::PositionValidation>),
     /// With the requested offsets, and the time in milliseconds: a response counts only if the position has not changed
     /// since.
     Fetch(BrokerId, BTreeMap<TopicPartition, i64>, u64),
@@ -132,13 +132,13 @@ enum PendingRequest {
 
 /// The position in an assigned partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct FetchPosition {
+struct PartitionFetchState {
     /// The next offset; `None` while it is being looked up.
     next: Option<i64>,
     /// The last known high watermark.
     high_watermark: i64,
     /// When the leader last reported that no transaction was open below the high watermark.
-    settled_at_ms: Option<u64>,
+    stable_at_ms: Option<u64>,
     not_before_ms: u64,
     /// A request for the start offset, or for the validation of the position, is in flight.
     is_in_flight: bool,
@@ -152,18 +152,18 @@ struct FetchPosition {
     /// The number of its assignment.
     assignment: u64,
     /// The replica that it reads instead of the leader.
-    preferred_replica: Option<PreferredReplica>,
+    preferred_replica: Option<PreferredReadReplica>,
     /// The number of consecutive responses without records of any partition, although this one has some.
     empty_responses: u32,
 }
 
-impl FetchPosition {
-    fn new(start: StartOffset, assignment: u64) -> FetchPosition {
+impl PartitionFetchState {
+    fn new(start: StartOffset, assignment: u64) -> PartitionFetchState {
         let next = if let StartOffset::Offset(offset) = start { Some(offset) } else { None };
-        FetchPosition {
+        PartitionFetchState {
             next,
             high_watermark: -1,
-            settled_at_ms: None,
+            stable_at_ms: None,
             not_before_ms: 0,
             is_in_flight: false,
             validated_with: None,
@@ -177,8 +177,8 @@ impl FetchPosition {
     }
 
     /// Looks up a new position, as `auto.offset.reset` says.
-    fn reset(&mut self, reset: OffsetReset) {
-        self.start = if reset == OffsetReset::Latest { StartOffset::Latest } else { StartOffset::Earliest };
+    fn reset(&mut self, reset: OffsetResetStrategy) {
+        self.start = if reset == OffsetResetStrategy::Latest { StartOffset::Latest } else { StartOffset::Earliest };
         (self.next, self.leader_epoch) = (None, -1);
     }
 }
@@ -191,12 +191,12 @@ pub struct Consumer {
     metadata: MetadataCache,
     /// The partitions are assigned one by one, not by topic.
     is_manually_assigned: bool,
-    assignments: u64,
-    positions: BTreeMap<TopicPartition, FetchPosition>,
-    calls: InFlightRequests<PendingRequest>,
+    assignment_count: u64,
+    positions: BTreeMap<TopicPartition, PartitionFetchState>,
+    calls: InFlightRequests<ConsumerRequestKind>,
     fetching_from: BTreeSet<BrokerId>,
-    throttled: BrokerThrottles,
-    sizer: FetchSizer,
+    throttled: ThrottleDeadlines,
+    sizer: AdaptiveFetchSize,
     needs_metadata: bool,
     /// When the metadata expires.
     metadata_until_ms: u64,
@@ -207,7 +207,7 @@ pub struct Consumer {
     last_metadata_broker: Option<BrokerId>,
     not_before_ms: u64,
     records: Vec<ConsumerRecord>,
-    batches: Vec<ConsumerBatch>,
+    batches: Vec<FetchedBatch>,
     errors: Vec<ConsumerError>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
@@ -221,16 +221,16 @@ impl Consumer {
     /// A consumer of topics.
     pub fn new(topics: &[String], options: ConsumerOptions) -> Consumer {
         Consumer {
-            sizer: FetchSizer::new(options.max_bytes),
+            sizer: AdaptiveFetchSize::new(options.max_bytes),
             options,
             topics: topics.to_vec(),
             metadata: MetadataCache::default(),
             is_manually_assigned: false,
-            assignments: 0,
+            assignment_count: 0,
             positions: BTreeMap::new(),
             calls: InFlightRequests::after(0),
             fetching_from: BTreeSet::new(),
-            throttled: BrokerThrottles::default(),
+            throttled: ThrottleDeadlines::default(),
             needs_metadata: true,
             metadata_until_ms: u64::MAX,
             has_stale_metadata: false,
@@ -257,9 +257,9 @@ impl Consumer {
             self.topics.push(partition.topic.clone());
         }
         self.needs_metadata |= self.metadata.leader(&partition).is_none();
-        self.assignments += 1;
-        let fresh = FetchPosition::new(start, self.assignments);
-        self.positions.insert(partition, FetchPosition { leader_epoch, newest_epoch: leader_epoch, ..fresh });
+        self.assignment_count += 1;
+        let fresh = PartitionFetchState::new(start, self.assignment_count);
+        self.positions.insert(partition, PartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh });
     }
 
     /// Revokes a partition. Drops its records that were fetched but not taken.
@@ -275,7 +275,7 @@ impl Consumer {
     }
 
     /// Sets what to do when an offset is out of range.
-    pub fn set_reset(&mut self, reset: OffsetReset) {
+    pub fn set_reset(&mut self, reset: OffsetResetStrategy) {
         self.options.reset = reset;
     }
 
@@ -291,7 +291,7 @@ impl Consumer {
     }
 
     /// The batches since the last call, in order within each partition, for `raw_batches`.
-    pub fn take_batches(&mut self) -> Vec<ConsumerBatch> {
+    pub fn take_batches(&mut self) -> Vec<FetchedBatch> {
         std::mem::take(&mut self.batches)
     }
 
@@ -302,14 +302,14 @@ impl Consumer {
 
     /// Whether every partition was read up to its last known high watermark.
     pub fn is_at_end(&self) -> bool {
-        let at_end = |position: &FetchPosition| position.next.is_some_and(|next| next >= position.high_watermark);
+        let at_end = |position: &PartitionFetchState| position.next.is_some_and(|next| next >= position.high_watermark);
         !self.positions.is_empty()
             && self.positions.values().all(|position| at_end(position) && position.high_watermark >= 0)
     }
 
     /// Whether every partition's leader has reported, since a time, that no transaction is open.
-    pub fn is_settled_since(&self, at_ms: u64) -> bool {
-        self.positions.values().all(|position| position.settled_at_ms.is_some_and(|settled_ms| settled_ms >= at_ms))
+    pub fn is_stable_since(&self, at_ms: u64) -> bool {
+        self.positions.values().all(|position| position.stable_at_ms.is_some_and(|stable_ms| stable_ms >= at_ms))
     }
 
     /// Every partition with its next offset (`None` while it is being looked up, also after OFFSET_OUT_OF_RANGE) and
@@ -318,7 +318,7 @@ impl Consumer {
         self.positions.iter().map(|(partition, position)| (partition, position.next, position.high_watermark))
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: ConsumerRequestKind) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
@@ -331,9 +331,9 @@ impl Consumer {
 
     fn on_metadata(&mut self, now_ms: u64, response: &Response) {
         let known: Vec<(String, Option<uuid::Uuid>)> =
-            self.topics.iter().map(|topic| (topic.clone(), self.metadata.id_of(topic))).collect();
+            self.topics.iter().map(|topic| (topic.clone(), self.metadata.topic_id(topic))).collect();
         let addresses = self.metadata.update(response);
-        for (name, _) in known.iter().filter(|(name, id)| id.is_some() && self.metadata.id_of(name) != *id) {
+        for (name, _) in known.iter().filter(|(name, id)| id.is_some() && self.metadata.topic_id(name) != *id) {
             // Another topic with the same name: its epochs start again, and its leaders have to confirm the position.
             for (_, position) in self.positions.iter_mut().filter(|(partition, _)| partition.topic == *name) {
                 (position.newest_epoch, position.validated_with) = (-1, None);
@@ -349,7 +349,7 @@ impl Consumer {
             let found = self.metadata.partitions(topic);
             if found.is_empty() {
                 self.needs_metadata = true;
-                let error = self.metadata.error(topic).unwrap_or(ErrorCode::None);
+                let error = self.metadata.topic_error(topic).unwrap_or(ErrorCode::None);
                 if !error.is_none() && !is_retriable(error) {
                     self.errors.push(ConsumerError::from_code(&topic, error));
                 }
@@ -367,13 +367,13 @@ impl Consumer {
                 if is_selected && !self.is_manually_assigned {
                     // A new partition of a known topic is read from its start, because all its records are new.
                     let start = if is_known { StartOffset::Earliest } else { self.options.start };
-                    self.positions.entry(partition).or_insert(FetchPosition::new(start, 0));
+                    self.positions.entry(partition).or_insert(PartitionFetchState::new(start, 0));
                 }
             }
         }
     }
 
-    /// Asks the leaders for the start offsets.
+    /// Requests the start offsets from the leaders.
     fn request_offsets(&mut self, now_ms: u64, output: &mut Output) {
         let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
@@ -415,12 +415,12 @@ impl Consumer {
                 .with_isolation_level(i8::from(self.options.read_committed))
                 .with_topics(topics.into_iter().map(topic).collect());
             let partitions = requested.into_iter().map(|(partition, _, _)| partition).collect();
-            let pending = PendingRequest::Offsets(partitions, self.assignments);
+            let pending = ConsumerRequestKind::Offsets(partitions, self.assignment_count);
             self.send_request(output, RequestTarget::Broker(leader), Request::ListOffsets(request), pending);
         }
     }
 
-    fn on_offsets(
+    fn on_list_offsets(
         &mut self,
         now_ms: u64,
         partitions: &[TopicPartition],
@@ -467,7 +467,7 @@ impl Consumer {
     fn send_fetches(&mut self, now_ms: u64, output: &mut Output) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
-        let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.bytes()).unwrap_or(i32::MAX));
+        let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
             let Some(next) = position.next else { continue };
@@ -478,8 +478,8 @@ impl Consumer {
                 output.wake_at(position.not_before_ms);
                 continue;
             }
-            let leader = self.fetch_source(now_ms, partition, position);
-            if let Some(until_ms) = leader.and_then(|leader| self.throttled.until(now_ms, leader)) {
+            let leader = self.select_read_replica(now_ms, partition, position);
+            if let Some(until_ms) = leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader)) {
                 output.wake_at(until_ms);
                 continue;
             }
@@ -515,12 +515,12 @@ impl Consumer {
                 .with_rack_id(StrBytes::from_string(self.options.rack.clone().unwrap_or_default()))
                 .with_topics(topics);
             self.fetching_from.insert(leader);
-            let pending = PendingRequest::Fetch(leader, requested.remove(&leader).unwrap_or_default(), now_ms);
+            let pending = ConsumerRequestKind::Fetch(leader, requested.remove(&leader).unwrap_or_default(), now_ms);
             self.send_request(output, RequestTarget::Broker(leader), Request::Fetch(request), pending);
         }
     }
 
-    fn adapt_fetch_size(&mut self, after_ms: u64, reply: &FetchReply) {
+    fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &FetchReply) {
         let parts = reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
         let (mut bytes, mut served) = (0, None);
@@ -528,10 +528,10 @@ impl Consumer {
             bytes += size(part);
             served.get_or_insert_with(|| TopicPartition::new(&topic.name, part.partition));
         }
-        self.sizer.on_response(after_ms, bytes, served.as_ref());
+        self.sizer.on_response(latency_ms, bytes, served.as_ref());
     }
 
-    fn on_fetched(
+    fn on_fetch_response(
         &mut self,
         now_ms: u64,
         from: BrokerId,
@@ -551,12 +551,12 @@ impl Consumer {
                     continue;
                 }
                 let is_follower = self.is_follower(&partition, from);
-                let nearest = part.preferred_read_replica;
+                let preferred = part.preferred_read_replica;
                 match part.error {
                     ErrorCode::None => {
                         self.collect_records(now_ms, &partition, part, is_follower);
-                        if nearest.is_some() {
-                            self.set_preferred_replica(now_ms, &partition, nearest);
+                        if preferred.is_some() {
+                            self.set_preferred_replica(now_ms, &partition, preferred);
                             continue;
                         }
                         self.skip_trailing_gap(&partition, is_empty);
@@ -601,11 +601,11 @@ impl Consumer {
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
-                OffsetReset::Fail => self.errors.push(ConsumerError::from_code(&partition, error)),
+                OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(&partition, error)),
                 reset => {
                     let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
                     position.reset(reset);
-                    if reset == OffsetReset::Earliest && is_first {
+                    if reset == OffsetResetStrategy::Earliest && is_first {
                         // A start position beyond the end returns new records.
                         position.start = self.options.start;
                     }
@@ -645,7 +645,7 @@ impl Consumer {
             position.high_watermark = position.high_watermark.max(end);
         } else {
             position.high_watermark = end;
-            position.settled_at_ms = (part.last_stable_offset == part.high_watermark).then_some(now_ms);
+            position.stable_at_ms = (part.last_stable_offset == part.high_watermark).then_some(now_ms);
         }
         let mut aborted = part.aborted.unwrap_or_default();
         aborted.sort_by_key(|transaction| transaction.first_offset);
@@ -661,7 +661,7 @@ impl Consumer {
                 hidden.remove(&header.producer_id);
             } else if !is_aborted && self.options.raw_batches {
                 let (partition, batch) = (partition.clone(), batch.clone());
-                self.batches.push(ConsumerBatch { partition, batch, from: next });
+                self.batches.push(FetchedBatch { partition, batch, from: next });
             } else if !is_aborted {
                 match records::decode(batch) {
                     Ok(decoded) => {
@@ -687,18 +687,18 @@ impl Client for Consumer {
         self.request_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);
-        let is_in_flight = self.calls.any(|pending| *pending == PendingRequest::Metadata);
+        let is_in_flight = self.calls.any(|pending| *pending == ConsumerRequestKind::Metadata);
         self.needs_metadata |= now_ms >= self.metadata_until_ms;
         if self.needs_metadata && !is_in_flight {
             if now_ms >= self.not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::request(Some(&self.topics), false);
+                let request = MetadataCache::build_request(Some(&self.topics), false);
                 let to = if std::mem::take(&mut self.has_stale_metadata) {
                     self.next_metadata_target()
                 } else {
                     RequestTarget::Any
                 };
-                self.send_request(&mut output, to, request, PendingRequest::Metadata);
+                self.send_request(&mut output, to, request, ConsumerRequestKind::Metadata);
             } else {
                 output.wake_at(self.not_before_ms);
             }
@@ -709,28 +709,28 @@ impl Client for Consumer {
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
-            (PendingRequest::Metadata, RequestResult::Response(response)) => self.on_metadata(now_ms, &response),
-            (PendingRequest::Metadata, RequestResult::Failed(_)) => {
+            (ConsumerRequestKind::Metadata, RequestResult::Response(response)) => self.on_metadata(now_ms, &response),
+            (ConsumerRequestKind::Metadata, RequestResult::Failed(_)) => {
                 self.needs_metadata = true;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
-            (PendingRequest::Offsets(partitions, assignments), result) => {
+            (ConsumerRequestKind::Offsets(partitions, assignments), result) => {
                 let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
-                self.on_offsets(now_ms, &partitions, assignments, response);
+                self.on_list_offsets(now_ms, &partitions, assignments, response);
             }
-            (PendingRequest::Validation(requested), result) => {
+            (ConsumerRequestKind::Validation(requested), result) => {
                 let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
-                self.on_epoch_ends(now_ms, &requested, response);
+                self.on_epoch_end_offsets(now_ms, &requested, response);
             }
-            (PendingRequest::Fetch(leader, requested, sent_ms), RequestResult::Response(response)) => {
+            (ConsumerRequestKind::Fetch(leader, requested, sent_ms), RequestResult::Response(response)) => {
                 self.fetching_from.remove(&leader);
                 self.throttled.record(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {
                     self.adapt_fetch_size(now_ms.saturating_sub(sent_ms), &reply);
-                    self.on_fetched(now_ms, leader, &requested, reply);
+                    self.on_fetch_response(now_ms, leader, &requested, reply);
                 }
             }
-            (PendingRequest::Fetch(leader, ..), RequestResult::Failed(_)) => {
+            (ConsumerRequestKind::Fetch(leader, ..), RequestResult::Failed(_)) => {
                 self.fetching_from.remove(&leader);
                 self.clear_preferred_replica(leader);
                 self.sizer.on_timeout();

@@ -6,13 +6,13 @@
 //! the leader before it resets its position. The high watermark of a follower can be older than the leader's, so it
 //! never lowers the known one.
 
-use super::{Consumer, FetchPosition};
+use super::{Consumer, PartitionFetchState};
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::ids::BrokerId;
 
 /// The replica that the leader named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct PreferredReplica {
+pub(super) struct PreferredReadReplica {
     pub broker: BrokerId,
     /// When the consumer returns to the leader, in milliseconds.
     until_ms: u64,
@@ -20,15 +20,21 @@ pub(super) struct PreferredReplica {
 
 impl Consumer {
     /// The replica to fetch a partition from: one in the same rack, or the leader.
-    pub(super) fn fetch_source(
+    pub(super) fn select_read_replica(
         &self,
         now_ms: u64,
         partition: &TopicPartition,
-        position: &FetchPosition,
+        position: &PartitionFetchState,
     ) -> Option<BrokerId> {
-        let is_good = |nearest: &PreferredReplica| now_ms < nearest.until_ms && self.brokers.contains(&nearest.broker);
+        let is_good =
+            |preferred: &PreferredReadReplica| now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker);
         let leader = self.metadata.leader(partition);
-        position.preferred_replica.filter(is_good).map(|nearest| nearest.broker).filter(|_| leader.is_some()).or(leader)
+        position
+            .preferred_replica
+            .filter(is_good)
+            .map(|preferred| preferred.broker)
+            .filter(|_| leader.is_some())
+            .or(leader)
     }
 
     /// Whether a response is from a follower.
@@ -36,18 +42,18 @@ impl Consumer {
         self.options.rack.is_some() && self.metadata.leader(partition) != Some(broker)
     }
 
-    /// Notes the preferred replica in the leader's response, or that there is none.
+    /// Records the preferred replica in the leader's response, or that there is none.
     pub(super) fn set_preferred_replica(&mut self, now_ms: u64, partition: &TopicPartition, broker: Option<BrokerId>) {
         let until_ms = now_ms.saturating_add(self.options.metadata_max_age_ms);
         if let Some(position) = self.positions.get_mut(partition) {
-            position.preferred_replica = broker.map(|broker| PreferredReplica { broker, until_ms });
+            position.preferred_replica = broker.map(|broker| PreferredReadReplica { broker, until_ms });
         }
     }
 
     /// Returns to the leaders for all partitions that are fetched from a broker that does not respond.
     pub(super) fn clear_preferred_replica(&mut self, broker: BrokerId) {
         for position in self.positions.values_mut() {
-            position.preferred_replica = position.preferred_replica.filter(|nearest| nearest.broker != broker);
+            position.preferred_replica = position.preferred_replica.filter(|preferred| preferred.broker != broker);
         }
     }
 }

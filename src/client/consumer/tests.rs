@@ -1,4 +1,4 @@
-//! What a consumer makes of another leader's log.
+//! A consumer after leader changes, and with a preferred read replica.
 
 use super::*;
 use crate::{ConsumerError, OutgoingRequest, RequestError};
@@ -8,7 +8,7 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{MetadataResponse, OffsetForLeaderEpochResponse};
 use kafkarium_protocol::fetch::FetchReplyTopic;
-use kafkarium_protocol::ids::{LeaderHint, TopicId};
+use kafkarium_protocol::ids::{CurrentLeaderHint, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
 
 fn partition() -> TopicPartition {
@@ -40,8 +40,8 @@ fn respond(consumer: &mut Consumer, now_ms: u64, call: &OutgoingRequest, respons
     consumer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
 }
 
-/// The only request of a turn.
-fn only_call(consumer: &mut Consumer, now_ms: u64) -> OutgoingRequest {
+/// The only request of a poll.
+fn only_request(consumer: &mut Consumer, now_ms: u64) -> OutgoingRequest {
     let mut calls = consumer.poll(now_ms).requests;
     assert_eq!(calls.len(), 1, "{calls:?}");
     calls.remove(0)
@@ -61,53 +61,53 @@ fn fetch_offset(call: &OutgoingRequest) -> i64 {
 
 /// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2 leads in epoch 3, with
 /// its request to that broker.
-fn after_an_election(reset: OffsetReset) -> (Consumer, OutgoingRequest) {
+fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingRequest) {
     let options = ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 0, "nothing is known of the record before: nothing to compare");
-    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
+    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
     let records = vec![five.build().expect("a batch")];
     let part = FetchReplyPartition::from_error(0, ErrorCode::None);
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { high_watermark: 5, records, ..part }));
     assert_eq!((consumer.take_records().len(), consumer.position(&partition())), (5, Some((5, 1))));
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 5);
     let part = FetchReplyPartition::from_error(0, ErrorCode::NotLeaderOrFollower);
-    let current_leader = Some(LeaderHint { broker: Some(BrokerId(2)), epoch: 3 });
+    let current_leader = Some(CurrentLeaderHint { broker: Some(BrokerId(2)), epoch: 3 });
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { current_leader, ..part }));
-    let call = only_call(&mut consumer, RETRY_BACKOFF_MS);
+    let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
     assert_eq!(requested_epoch(&call), (RequestTarget::Broker(BrokerId(2)), 3, 1));
     (consumer, call)
 }
 
 #[test]
 fn a_new_leader_that_has_all_that_was_read_is_fetched_from() {
-    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Earliest);
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
-    assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 5);
+    assert_eq!(fetch_offset(&only_request(&mut consumer, 100)), 5);
 }
 
 #[test]
 fn after_a_truncation_it_continues_where_the_logs_diverge() {
-    for reset in [OffsetReset::Earliest, OffsetReset::Latest] {
-        let (mut consumer, call) = after_an_election(reset);
+    for reset in [OffsetResetStrategy::Earliest, OffsetResetStrategy::Latest] {
+        let (mut consumer, call) = consumer_after_election(reset);
         respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 0, 2));
         assert_eq!(consumer.position(&partition()), Some((2, 0)));
-        assert!(!consumer.is_at_end(), "what the former leader told of its log does not count");
-        assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 2);
+        assert!(!consumer.is_at_end(), "the former leader's high watermark does not count");
+        assert_eq!(fetch_offset(&only_request(&mut consumer, 100)), 2);
         assert_eq!(consumer.take_errors(), []);
     }
 }
 
 #[test]
 fn an_unknown_epoch_resets_the_position() {
-    for (reset, timestamp) in [(OffsetReset::Earliest, -2), (OffsetReset::Latest, -1)] {
-        let (mut consumer, call) = after_an_election(reset);
+    for (reset, timestamp) in [(OffsetResetStrategy::Earliest, -2), (OffsetResetStrategy::Latest, -1)] {
+        let (mut consumer, call) = consumer_after_election(reset);
         respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, -1, -1));
-        let call = only_call(&mut consumer, 100);
+        let call = only_request(&mut consumer, 100);
         let Request::ListOffsets(request) = &call.request else { panic!("{call:?}") };
         let part = &request.topics[0].partitions[0];
         assert_eq!((part.timestamp, part.current_leader_epoch), (timestamp, 3));
@@ -116,24 +116,24 @@ fn an_unknown_epoch_resets_the_position() {
 
 #[test]
 fn without_a_reset_policy_a_truncation_is_an_error_and_the_position_stays() {
-    let (mut consumer, call) = after_an_election(OffsetReset::Fail);
+    let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Fail);
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 2));
     assert_eq!(
         consumer.take_errors(),
         [ConsumerError::other("t-0: the log was cut from 2 on, and 5 was to be read next".to_owned())]
     );
     assert_eq!(consumer.poll(100).requests, []);
-    assert_eq!(requested_epoch(&only_call(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
+    assert_eq!(requested_epoch(&only_request(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
 
 #[test]
 fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
-    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Earliest);
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::UnknownLeaderEpoch, -1, -1));
     let later_ms = 100 + RETRY_BACKOFF_MS;
     let mut calls = consumer.poll(later_ms).requests;
-    assert_eq!(calls.len(), 2, "who leads, and whether the place is there: {calls:?}");
+    assert_eq!(calls.len(), 2, "a metadata request and a validation: {calls:?}");
     assert!(matches!(calls.remove(1).request, Request::Metadata(_)));
     consumer.on_result(later_ms, calls[0].id, RequestResult::Failed(RequestError::connection("connection reset")));
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
@@ -141,17 +141,17 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
 
 #[test]
 fn validation_is_skipped_if_the_cluster_does_not_support_it() {
-    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Earliest);
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
     respond(&mut consumer, 100, &call, validation::unsupported_response(request));
-    assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 5);
+    assert_eq!(fetch_offset(&only_request(&mut consumer, 100)), 5);
 }
 
 #[test]
 fn a_recreated_topic_has_its_own_epochs() {
-    let (mut consumer, call) = after_an_election(OffsetReset::Earliest);
+    let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Earliest);
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 5));
-    let call = only_call(&mut consumer, 100);
+    let call = only_request(&mut consumer, 100);
     respond(
         &mut consumer,
         100,
@@ -164,7 +164,7 @@ fn a_recreated_topic_has_its_own_epochs() {
     let Response::Metadata(mut recreated) = metadata(1, 0) else { unreachable!("it is an answer about metadata") };
     recreated.topics[0].topic_id = uuid::Uuid::from_u128(8);
     respond(&mut consumer, later_ms, call, Response::Metadata(recreated));
-    assert_eq!(requested_epoch(&only_call(&mut consumer, later_ms)), (RequestTarget::Broker(BrokerId(1)), 0, 1));
+    assert_eq!(requested_epoch(&only_request(&mut consumer, later_ms)), (RequestTarget::Broker(BrokerId(1)), 0, 1));
 }
 
 #[test]
@@ -172,17 +172,17 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
     let options = ConsumerOptions { raw_batches: true, ..ConsumerOptions::default() };
     let mut consumer = Consumer::unassigned(options);
     consumer.assign(partition(), StartOffset::Offset(3), -1);
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));
-    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
+    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
     let part = FetchReplyPartition { high_watermark: 9, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     let records = vec![five.build().expect("a batch")];
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
     let batches = consumer.take_batches();
     assert_eq!((batches.len(), batches[0].from, batches[0].batch.header.record_count), (1, 3, 5));
     for expected in [5, 5, 9] {
-        let call = only_call(&mut consumer, 0);
+        let call = only_request(&mut consumer, 0);
         assert_eq!(fetch_offset(&call), 5, "it may only have been slow");
         respond(&mut consumer, 0, &call, fetch_response(part.clone()));
         assert_eq!(consumer.position(&partition()), Some((expected, 1)));
@@ -190,35 +190,35 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
 }
 
 /// A consumer in a rack that is to read offset 0 from broker 2, although broker 1 leads.
-fn near_a_follower(reset: OffsetReset) -> (Consumer, OutgoingRequest) {
+fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, OutgoingRequest) {
     let rack = Some("b".to_owned());
     let options = ConsumerOptions { start: StartOffset::Offset(0), rack, reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     let Response::Metadata(response) = metadata(1, 1) else { unreachable!("it is an answer about metadata") };
     let broker = |id| MetadataResponseBroker::default().with_node_id(WireBrokerId(id));
     respond(&mut consumer, 0, &call, Response::Metadata(response.with_brokers(vec![broker(1), broker(2)])));
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
     assert_eq!((call.to, request.rack_id.as_str()), (RequestTarget::Broker(BrokerId(1)), "b"));
     let part = FetchReplyPartition { high_watermark: 5, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     let preferred_read_replica = Some(BrokerId(2));
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { preferred_read_replica, ..part }));
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     assert_eq!(call.to, RequestTarget::Broker(BrokerId(2)));
     (consumer, call)
 }
 
 #[test]
 fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
-    let (mut consumer, call) = near_a_follower(OffsetReset::Earliest);
-    let three = (0..3).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.value(7, b"v"));
+    let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
+    let three = (0..3).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
     let records = vec![three.build().expect("a batch")];
     let part = FetchReplyPartition { high_watermark: 3, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
     assert_eq!(consumer.take_records().len(), 3);
-    assert!(!consumer.is_at_end(), "the leader has told of more than the follower knows");
-    let call = only_call(&mut consumer, 299_000);
+    assert!(!consumer.is_at_end(), "the leader's high watermark is above the follower's");
+    let call = only_request(&mut consumer, 299_000);
     assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(2)), 3));
     respond(&mut consumer, 299_000, &call, fetch_response(part));
     let calls = consumer.poll(300_000).requests;
@@ -231,10 +231,10 @@ fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
 
 #[test]
 fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
-    let (mut consumer, call) = near_a_follower(OffsetReset::Fail);
+    let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Fail);
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!((consumer.take_errors(), consumer.position(&partition())), (Vec::new(), Some((0, -1))));
-    let call = only_call(&mut consumer, RETRY_BACKOFF_MS);
+    let call = only_request(&mut consumer, RETRY_BACKOFF_MS);
     assert_eq!((call.to, fetch_offset(&call)), (RequestTarget::Broker(BrokerId(1)), 0));
     respond(&mut consumer, 100, &call, fetch_response(FetchReplyPartition::from_error(0, ErrorCode::OffsetOutOfRange)));
     assert_eq!(consumer.take_errors().len(), 1, "now it is so");
@@ -242,7 +242,7 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
-    let (mut consumer, call) = near_a_follower(OffsetReset::Earliest);
+    let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
     consumer.on_result(0, call.id, RequestResult::Failed(RequestError::connection("connection reset")));
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
@@ -256,7 +256,7 @@ fn a_follower_that_dies_is_left_for_the_leader() {
 fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
     let options = ConsumerOptions { start: StartOffset::Offset(0), ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
-    let call = only_call(&mut consumer, 0);
+    let call = only_request(&mut consumer, 0);
     let led_by = |partition: i32, leader: i32| {
         let led = MetadataResponsePartition::default().with_partition_index(partition);
         led.with_leader_id(WireBrokerId(leader)).with_leader_epoch(1)

@@ -8,7 +8,7 @@
 //! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of the last record's
 //! epoch, unless that epoch is unknown.
 
-use super::{Consumer, FetchPosition, OffsetReset, PendingRequest, RETRY_BACKOFF_MS};
+use super::{Consumer, ConsumerRequestKind, OffsetResetStrategy, PartitionFetchState, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, topic_name};
 use crate::producer::is_retriable;
 use crate::{ConsumerError, Output, RequestTarget};
@@ -25,7 +25,7 @@ pub(super) type LeaderAndEpoch = (BrokerId, i32);
 
 /// A position that is being validated by a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct PendingValidation {
+pub(super) struct PositionValidation {
     leadership: LeaderAndEpoch,
     next: i64,
     leader_epoch: i32,
@@ -34,9 +34,9 @@ pub(super) struct PendingValidation {
     assignment: u64,
 }
 
-impl PendingValidation {
+impl PositionValidation {
     /// Whether the position and its assignment are unchanged.
-    fn matches(&self, position: &FetchPosition) -> bool {
+    fn matches(&self, position: &PartitionFetchState) -> bool {
         position.assignment == self.assignment
             && position.next == Some(self.next)
             && position.leader_epoch == self.leader_epoch
@@ -45,7 +45,7 @@ impl PendingValidation {
 
 impl Consumer {
     /// Whether the known leader of a partition has the position in its log.
-    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &FetchPosition) -> bool {
+    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &PartitionFetchState) -> bool {
         position.validated_with.is_some() && position.validated_with == self.current_leader(partition)
     }
 
@@ -55,9 +55,10 @@ impl Consumer {
 
     /// Asks new leaders whether their logs contain the positions.
     pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut Output) {
-        let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PendingValidation>> = BTreeMap::new();
-        let is_new =
-            |(partition, position): &(&TopicPartition, &FetchPosition)| !self.is_position_valid(partition, position);
+        let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> = BTreeMap::new();
+        let is_new = |(partition, position): &(&TopicPartition, &PartitionFetchState)| {
+            !self.is_position_valid(partition, position)
+        };
         let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();
         for partition in due {
             let Some(leadership) = self.current_leader(&partition) else { continue };
@@ -78,7 +79,7 @@ impl Consumer {
                 continue;
             }
             position.is_in_flight = true;
-            let pending = PendingValidation {
+            let pending = PositionValidation {
                 leadership,
                 next,
                 leader_epoch: position.leader_epoch,
@@ -89,15 +90,15 @@ impl Consumer {
         }
         for (leader, pending) in by_leader {
             let request = Request::OffsetForLeaderEpoch(build_request(&pending));
-            self.send_request(output, RequestTarget::Broker(leader), request, PendingRequest::Validation(pending));
+            self.send_request(output, RequestTarget::Broker(leader), request, ConsumerRequestKind::Validation(pending));
         }
     }
 
     /// The response of a leader about positions; `None` if there was none.
-    pub(super) fn on_epoch_ends(
+    pub(super) fn on_epoch_end_offsets(
         &mut self,
         now_ms: u64,
-        pending: &BTreeMap<TopicPartition, PendingValidation>,
+        pending: &BTreeMap<TopicPartition, PositionValidation>,
         response: Option<&Response>,
     ) {
         let mut results: BTreeMap<TopicPartition, Result<EpochEnd, ErrorCode>> = BTreeMap::new();
@@ -134,7 +135,7 @@ impl Consumer {
         &mut self,
         now_ms: u64,
         partition: &TopicPartition,
-        pending: &PendingValidation,
+        pending: &PositionValidation,
         end: EpochEnd,
     ) {
         let position = self.positions.get_mut(partition).expect("just found");
@@ -146,7 +147,7 @@ impl Consumer {
         // What the former leader reported does not apply to this one.
         position.high_watermark = -1;
         match self.options.reset {
-            OffsetReset::Fail => {
+            OffsetResetStrategy::Fail => {
                 let until = if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
                 self.errors.push(ConsumerError::other(format!(
                     "{partition}: the log was cut{until}, and {} was to be read next",
@@ -175,7 +176,7 @@ impl Consumer {
     }
 }
 
-fn build_request(pending: &BTreeMap<TopicPartition, PendingValidation>) -> OffsetForLeaderEpochRequest {
+fn build_request(pending: &BTreeMap<TopicPartition, PositionValidation>) -> OffsetForLeaderEpochRequest {
     let mut topics: BTreeMap<&str, Vec<OffsetForLeaderPartition>> = BTreeMap::new();
     for (partition, pending) in pending {
         let part = OffsetForLeaderPartition::default()

@@ -12,12 +12,12 @@
 pub mod offset_map;
 pub mod packing;
 
-use crate::consumer::ConsumerBatch;
+use crate::consumer::FetchedBatch;
 use crate::member::OffsetAndEpoch;
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::batch::Batch;
-use offset_map::OffsetMap;
-use packing::{BatchPacker, PackedBatch, RecordFilter};
+use offset_map::CopyOffsetMap;
+use packing::{CopyBatch, CopyBatchPacker, RecordPredicate};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::str::FromStr;
@@ -34,56 +34,63 @@ const METADATA_PREFIX: &str = "kafkarium-copy-1";
 
 /// The progress of a partition's copy: the metadata of the group's committed offset.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CopyProgress {
+pub struct CopyCheckpoint {
     /// The id of the source topic, because another topic may get its name.
-    pub source: Uuid,
+    pub source_topic_id: Uuid,
     /// The next offset to read.
-    pub next: i64,
+    pub next_offset: i64,
     /// The number of written records.
     pub copied: u64,
     /// Their offsets in the copy.
-    pub offset_map: OffsetMap,
+    pub offset_map: CopyOffsetMap,
 }
 
-impl CopyProgress {
-    /// The progress as a text for a commit. If it is too long, it loses ranges; those that `marks` (ascending) need go last.
-    fn to_metadata(&self, marks: &[i64]) -> String {
+impl CopyCheckpoint {
+    /// The progress as a text for a commit. If it is too long, it loses ranges; those that `pinned` (ascending) need go last.
+    fn to_metadata(&self, pinned: &[i64]) -> String {
         let mut short = self.clone();
         loop {
             let metadata = short.to_string();
             if metadata.len() <= METADATA_CHARS_MAX || short.offset_map.len() <= 2 {
                 return metadata;
             }
-            short.offset_map.shrink_to(marks, short.offset_map.len() * METADATA_CHARS_MAX / metadata.len());
+            short.offset_map.shrink_to(pinned, short.offset_map.len() * METADATA_CHARS_MAX / metadata.len());
         }
     }
 }
 
-impl fmt::Display for CopyProgress {
+impl fmt::Display for CopyCheckpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{METADATA_PREFIX} {} {} {} {}", self.source.simple(), self.next, self.copied, self.offset_map)
+        write!(
+            f,
+            "{METADATA_PREFIX} {} {} {} {}",
+            self.source_topic_id.simple(),
+            self.next_offset,
+            self.copied,
+            self.offset_map
+        )
     }
 }
 
-impl FromStr for CopyProgress {
+impl FromStr for CopyCheckpoint {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<CopyProgress, ()> {
+    fn from_str(text: &str) -> Result<CopyCheckpoint, ()> {
         let mut fields = text.splitn(5, ' ');
         let mut field = || fields.next().ok_or(());
         if field()? != METADATA_PREFIX {
             return Err(());
         }
-        let source = Uuid::parse_str(field()?).map_err(|_| ())?;
-        let next = field()?.parse().ok().filter(|next: &i64| *next >= 0).ok_or(())?;
+        let source_topic_id = Uuid::parse_str(field()?).map_err(|_| ())?;
+        let next_offset = field()?.parse().ok().filter(|next_offset: &i64| *next_offset >= 0).ok_or(())?;
         let copied = field()?.parse().map_err(|_| ())?;
-        Ok(CopyProgress { source, next, copied, offset_map: field()?.parse()? })
+        Ok(CopyCheckpoint { source_topic_id, next_offset, copied, offset_map: field()?.parse()? })
     }
 }
 
 /// A partition to copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PartitionCopy {
+pub struct PartitionCopyTask {
     /// The partition of the copy.
     pub to: TopicPartition,
     /// The copy ends before this offset; `None`: it never ends.
@@ -93,55 +100,55 @@ pub struct PartitionCopy {
     /// The largest batch that the target topic accepts, in bytes.
     pub bytes_max: usize,
     /// Offsets that will be looked up later, in ascending order.
-    pub marks: Vec<i64>,
-    pub progress: CopyProgress,
+    pub pinned_offsets: Vec<i64>,
+    pub progress: CopyCheckpoint,
 }
 
-impl PartitionCopy {
+impl PartitionCopyTask {
     /// Whether the copy is complete.
     pub fn is_done(&self) -> bool {
-        self.end.is_some_and(|end| self.progress.next >= end) || self.progress.copied >= self.max_records
+        self.end.is_some_and(|end| self.progress.next_offset >= end) || self.progress.copied >= self.max_records
     }
 }
 
 /// The copy of a partition, with its buffered batches and its part of the current transaction.
 #[derive(Debug, Clone)]
 struct PartitionCopyState {
-    copy: PartitionCopy,
+    copy: PartitionCopyTask,
     /// Fetched batches that are not written yet.
-    buffered: VecDeque<ConsumerBatch>,
+    buffered: VecDeque<FetchedBatch>,
     /// The offset up to which everything was fetched.
     read_to: i64,
-    in_flight: Option<InFlightCopy>,
+    in_flight: Option<UncommittedCopy>,
 }
 
 /// A partition's part of a transaction.
 #[derive(Debug, Clone)]
-struct InFlightCopy {
+struct UncommittedCopy {
     sources: Vec<Vec<(i64, i64)>>,
-    after: CopyProgress,
+    after: CopyCheckpoint,
 }
 
 /// Copies partitions to another cluster in transactions, and tracks the progress of each.
 #[derive(Debug, Clone)]
-pub struct Copier {
+pub struct TopicCopier {
     /// By source partition.
     partitions: BTreeMap<TopicPartition, PartitionCopyState>,
     buffered_bytes: usize,
 }
 
-impl Copier {
+impl TopicCopier {
     /// Copies these partitions. The keys are the source partitions.
-    pub fn new(copies: BTreeMap<TopicPartition, PartitionCopy>) -> Copier {
-        let to_state = |(from, copy): (TopicPartition, PartitionCopy)| {
-            let read_to = copy.progress.next;
+    pub fn new(copies: BTreeMap<TopicPartition, PartitionCopyTask>) -> TopicCopier {
+        let to_state = |(from, copy): (TopicPartition, PartitionCopyTask)| {
+            let read_to = copy.progress.next_offset;
             (from, PartitionCopyState { copy, buffered: VecDeque::new(), read_to, in_flight: None })
         };
-        Copier { partitions: copies.into_iter().map(to_state).collect(), buffered_bytes: 0 }
+        TopicCopier { partitions: copies.into_iter().map(to_state).collect(), buffered_bytes: 0 }
     }
 
     /// Adds fetched batches; `position` returns the offset up to which a partition was read.
-    pub fn add_fetched(&mut self, batches: Vec<ConsumerBatch>, position: impl Fn(&TopicPartition) -> Option<i64>) {
+    pub fn add_fetched(&mut self, batches: Vec<FetchedBatch>, position: impl Fn(&TopicPartition) -> Option<i64>) {
         for read in batches {
             if let Some(state) = self.partitions.get_mut(&read.partition) {
                 self.buffered_bytes += read.batch.size();
@@ -175,7 +182,7 @@ impl Copier {
     pub fn next_transaction(
         &mut self,
         bytes: usize,
-        filter: Option<RecordFilter>,
+        filter: Option<RecordPredicate>,
     ) -> Result<Option<BTreeMap<TopicPartition, Vec<Batch>>>, String> {
         let waiting = self.partitions.values().filter(|state| !state.buffered.is_empty()).count();
         let share = (bytes / waiting.max(1)).max(SHARE_BYTES_MIN);
@@ -211,7 +218,7 @@ impl Copier {
             // The lag of the group then shows the progress of the copy.
             let position = OffsetAndEpoch { offset: offset_map.end().unwrap_or(0), leader_epoch: -1 };
             positions.insert(state.copy.to.clone(), position);
-            metadata.insert(state.copy.to.clone(), in_flight.after.to_metadata(&state.copy.marks));
+            metadata.insert(state.copy.to.clone(), in_flight.after.to_metadata(&state.copy.pinned_offsets));
         }
         (positions, metadata)
     }
@@ -222,7 +229,7 @@ impl Copier {
             let Some(in_flight) = state.in_flight.take() else { continue };
             state.copy.progress = in_flight.after;
             if state.copy.progress.offset_map.len() > 2 * RUNS_MAX {
-                state.copy.progress.offset_map.shrink_to(&state.copy.marks, RUNS_MAX);
+                state.copy.progress.offset_map.shrink_to(&state.copy.pinned_offsets, RUNS_MAX);
             }
         }
     }
@@ -233,12 +240,12 @@ impl Copier {
     }
 
     /// The copy of a partition, with its progress.
-    pub fn copy(&self, from: &TopicPartition) -> Option<&PartitionCopy> {
+    pub fn task(&self, from: &TopicPartition) -> Option<&PartitionCopyTask> {
         self.partitions.get(from).map(|state| &state.copy)
     }
 
     /// All source partitions, each with its copy and progress.
-    pub fn copies(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopy)> {
+    pub fn tasks(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopyTask)> {
         self.partitions.iter().map(|(from, state)| (from, &state.copy))
     }
 }
@@ -249,34 +256,38 @@ impl PartitionCopyState {
     }
 
     /// Prepares about this many bytes for a transaction. Returns the batches, and how many bytes were released.
-    fn prepare_batches(&mut self, bytes: usize, filter: Option<RecordFilter>) -> Result<(Vec<Batch>, usize), String> {
-        let PartitionCopy { end, max_records, bytes_max, progress, .. } = &self.copy;
+    fn prepare_batches(
+        &mut self,
+        bytes: usize,
+        filter: Option<RecordPredicate>,
+    ) -> Result<(Vec<Batch>, usize), String> {
+        let PartitionCopyTask { end, max_records, bytes_max, progress, .. } = &self.copy;
         let end = end.unwrap_or(i64::MAX);
-        let mut packer = BatchPacker::new(filter, max_records - progress.copied, *bytes_max);
-        let (mut next, mut released) = (progress.next, 0);
+        let mut packer = CopyBatchPacker::new(filter, max_records - progress.copied, *bytes_max);
+        let (mut next_offset, mut released) = (progress.next_offset, 0);
         while released < bytes && !packer.is_full() {
             let Some(mut read) = self.buffered.pop_front() else { break };
             released += read.batch.size();
             // A group whose offset was deleted in the source may read copied records again.
-            read.from = read.from.max(next);
-            if read.batch.header.base_offset < end && read.batch.header.next_offset() > next {
-                next = packer.add(&read, end)?;
+            read.from = read.from.max(next_offset);
+            if read.batch.header.base_offset < end && read.batch.header.next_offset() > next_offset {
+                next_offset = packer.add(&read, end)?;
             }
         }
         if packer.is_full() {
             released += self.buffered.drain(..).map(|read| read.batch.size()).sum::<usize>();
         } else if self.buffered.is_empty() {
             // After the last record there may be markers, aborted records and gaps.
-            next = next.max(self.read_to.min(end));
+            next_offset = next_offset.max(self.read_to.min(end));
         }
-        if next == progress.next {
+        if next_offset == progress.next_offset {
             return Ok((Vec::new(), released));
         }
         let copied = progress.copied + packer.record_count();
-        let after = CopyProgress { next, copied, ..progress.clone() };
+        let after = CopyCheckpoint { next_offset, copied, ..progress.clone() };
         let (batches, sources) =
-            packer.finish()?.into_iter().map(|PackedBatch { batch, sources }| (batch, sources)).unzip();
-        self.in_flight = Some(InFlightCopy { sources, after });
+            packer.finish()?.into_iter().map(|CopyBatch { batch, sources }| (batch, sources)).unzip();
+        self.in_flight = Some(UncommittedCopy { sources, after });
         Ok((batches, released))
     }
 }

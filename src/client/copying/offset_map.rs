@@ -12,18 +12,19 @@ use std::str::FromStr;
 
 /// Records whose offsets increase together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct OffsetRun {
+struct MappedOffsetRange {
     /// The first offset in the original.
     source: i64,
     /// The offset of the same record in the copy.
     target: i64,
     /// How many there are.
     length: i64,
-    /// Nothing was copied from this offset of the original up to the first one: where the run before ended, forgotten or not.
-    since: i64,
+    /// The source offset at which the previous run ended, even if that run was dropped. Nothing was copied from there
+    /// up to this run.
+    gap_start: i64,
 }
 
-impl OffsetRun {
+impl MappedOffsetRange {
     fn source_end(&self) -> i64 {
         self.source + self.length
     }
@@ -35,7 +36,7 @@ impl OffsetRun {
 
 /// The offset in the copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CopiedOffset {
+pub struct TranslatedOffset {
     /// The offset in the copy.
     pub offset: i64,
     /// Whether it is the right one, and not one before it.
@@ -44,66 +45,66 @@ pub struct CopiedOffset {
 
 /// Maps the offsets of a source partition to those of its copy, as runs of consecutive offsets.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct OffsetMap {
-    runs: Vec<OffsetRun>,
+pub struct CopyOffsetMap {
+    runs: Vec<MappedOffsetRange>,
 }
 
-impl OffsetMap {
+impl CopyOffsetMap {
     /// Adds records that were copied from offset `source` on to `target` on. Calls are in the order of offsets.
     pub fn add(&mut self, source: i64, target: i64, length: i64) {
         match self.runs.last_mut() {
             Some(last) if last.source_end() == source && last.target_end() == target => last.length += length,
             last => {
-                let since = last.map_or(0, |run| run.source_end());
-                self.runs.push(OffsetRun { source, target, length, since });
+                let gap_start = last.map_or(0, |run| run.source_end());
+                self.runs.push(MappedOffsetRange { source, target, length, gap_start });
             }
         }
     }
 
     /// The offset in the copy of the first copied record at or after an offset, or else the end. `None` if nothing was
     /// copied.
-    pub fn translate(&self, source: i64) -> Option<CopiedOffset> {
+    pub fn translate(&self, source: i64) -> Option<TranslatedOffset> {
         let after = self.runs.partition_point(|run| run.source <= source);
         let before = after.checked_sub(1).map(|at| self.runs[at]);
         if let Some(run) = before.filter(|run| source < run.source_end()) {
-            return Some(CopiedOffset { offset: run.target + source - run.source, is_exact: true });
+            return Some(TranslatedOffset { offset: run.target + source - run.source, is_exact: true });
         }
         match (before, self.runs.get(after)) {
-            (Some(before), Some(next)) if source < next.since => {
-                Some(CopiedOffset { offset: before.target_end(), is_exact: false })
+            (Some(before), Some(next)) if source < next.gap_start => {
+                Some(TranslatedOffset { offset: before.target_end(), is_exact: false })
             }
-            (_, Some(next)) => Some(CopiedOffset { offset: next.target, is_exact: true }),
-            (before, None) => before.map(|run| CopiedOffset { offset: run.target_end(), is_exact: true }),
+            (_, Some(next)) => Some(TranslatedOffset { offset: next.target, is_exact: true }),
+            (before, None) => before.map(|run| TranslatedOffset { offset: run.target_end(), is_exact: true }),
         }
     }
 
     /// The end offset of the copied records in the copy.
     pub fn end(&self) -> Option<i64> {
-        self.runs.last().map(OffsetRun::target_end)
+        self.runs.last().map(MappedOffsetRange::target_end)
     }
 
     /// Removes runs until at most `max_runs` are left: old ones before new ones, and every second one before complete
-    /// ranges. Those that `marks` (ascending) need go last. The first and the last run stay.
-    pub fn shrink_to(&mut self, marks: &[i64], max_runs: usize) {
+    /// ranges. Those that `pinned` (ascending) need go last. The first and the last run stay.
+    pub fn shrink_to(&mut self, pinned: &[i64], max_runs: usize) {
         let max_runs = max_runs.max(2);
-        let mut spares_marks = true;
+        let mut keeps_pinned = true;
         while self.runs.len() > max_runs {
             let before = self.runs.len();
-            self.drop_old_runs(if spares_marks { marks } else { &[] }, before - max_runs);
-            spares_marks &= self.runs.len() < before;
+            self.drop_old_runs(if keeps_pinned { pinned } else { &[] }, before - max_runs);
+            keeps_pinned &= self.runs.len() < before;
         }
     }
 
     /// Removes every second run of the older half that no mark needs, up to the excess.
-    fn drop_old_runs(&mut self, marks: &[i64], mut excess: usize) {
+    fn drop_old_runs(&mut self, pinned: &[i64], mut excess: usize) {
         let (half, last) = ((self.runs.len() / 2).max(2), self.runs.len() - 1);
         let (mut at, mut was_retained) = (0, false);
         self.runs.retain(|run| {
-            let mark = marks.get(marks.partition_point(|mark| *mark < run.since));
+            let mark = pinned.get(pinned.partition_point(|mark| *mark < run.gap_start));
             let is_needed = mark.is_some_and(|mark| *mark < run.source_end());
-            let goes = excess > 0 && was_retained && at < half.min(last) && !is_needed;
-            (at, was_retained, excess) = (at + 1, !goes, excess - usize::from(goes));
-            !goes
+            let is_dropped = excess > 0 && was_retained && at < half.min(last) && !is_needed;
+            (at, was_retained, excess) = (at + 1, !is_dropped, excess - usize::from(is_dropped));
+            !is_dropped
         });
     }
 
@@ -120,7 +121,7 @@ impl OffsetMap {
 
 /// Each run as hexadecimal distances from the end of the previous one: source, target and length; a fourth number is
 /// the new start if runs between them were dropped.
-impl fmt::Display for OffsetMap {
+impl fmt::Display for CopyOffsetMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (mut source, mut target) = (0, 0);
         for (at, run) in self.runs.iter().enumerate() {
@@ -128,8 +129,8 @@ impl fmt::Display for OffsetMap {
                 f.write_char(' ')?;
             }
             write!(f, "{:x},{:x},{:x}", run.source - source, run.target - target, run.length)?;
-            if run.since > source {
-                write!(f, ",{:x}", run.since - source)?;
+            if run.gap_start > source {
+                write!(f, ",{:x}", run.gap_start - source)?;
             }
             (source, target) = (run.source_end(), run.target_end());
         }
@@ -137,24 +138,29 @@ impl fmt::Display for OffsetMap {
     }
 }
 
-impl FromStr for OffsetMap {
+impl FromStr for CopyOffsetMap {
     type Err = ();
 
-    fn from_str(text: &str) -> Result<OffsetMap, ()> {
+    fn from_str(text: &str) -> Result<CopyOffsetMap, ()> {
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0).ok_or(());
         let (mut source, mut target) = (0_i64, 0_i64);
         let mut runs = Vec::new();
         for run_text in text.split_whitespace() {
             let mut numbers = run_text.split(',').map(number).collect::<Result<Vec<i64>, ()>>()?;
-            let since = if numbers.len() == 4 { numbers.pop() } else { None };
+            let gap_start = if numbers.len() == 4 { numbers.pop() } else { None };
             let &[source_gap, target_gap, length] = numbers.as_slice() else { return Err(()) };
             let end = |from: i64, gap: i64| from.checked_add(gap)?.checked_add(length);
             let (source_end, target_end) = end(source, source_gap).zip(end(target, target_gap)).ok_or(())?;
-            let since = source + since.unwrap_or(0).min(source_gap);
-            runs.push(OffsetRun { source: source + source_gap, target: target + target_gap, length, since });
+            let gap_start = source + gap_start.unwrap_or(0).min(source_gap);
+            runs.push(MappedOffsetRange {
+                source: source + source_gap,
+                target: target + target_gap,
+                length,
+                gap_start,
+            });
             (source, target) = (source_end, target_end);
         }
-        Ok(OffsetMap { runs })
+        Ok(CopyOffsetMap { runs })
     }
 }
 
@@ -163,19 +169,19 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn exact_offset(offset: i64) -> Option<CopiedOffset> {
-        Some(CopiedOffset { offset, is_exact: true })
+    fn exact_offset(offset: i64) -> Option<TranslatedOffset> {
+        Some(TranslatedOffset { offset, is_exact: true })
     }
 
     #[test]
     fn an_offset_maps_to_the_next_copied_record() {
-        let mut map = OffsetMap::default();
+        let mut map = CopyOffsetMap::default();
         assert_eq!(map.translate(5), None);
         // 100 to 109 became 0 to 9; 10 is a marker; 110 to 119 were omitted; 120 to 124 became 11 to 15.
         map.add(100, 0, 4);
         map.add(104, 4, 6);
         map.add(120, 11, 5);
-        assert_eq!(map.len(), 2, "what goes on is one run");
+        assert_eq!(map.len(), 2, "consecutive offsets are one run");
         for (source, target) in [(0, 0), (100, 0), (107, 7), (109, 9), (110, 11), (119, 11), (120, 11), (124, 15)] {
             assert_eq!(map.translate(source), exact_offset(target), "{source}");
         }
@@ -184,14 +190,14 @@ mod tests {
     }
 
     proptest! {
-        /// Held against a plain list of pairs.
+        /// Compares the map with a plain list of pairs.
         #[test]
-        fn no_place_is_ever_too_late(
+        fn a_translated_offset_never_skips_a_record(
             steps in proptest::collection::vec((0..3_i64, 0..2_i64, 1..4_i64), 1..80),
-            marks in proptest::collection::btree_set(0..300_i64, 0..6),
+            pinned in proptest::collection::btree_set(0..300_i64, 0..6),
             max_runs in 2..40_usize,
         ) {
-            let (mut map, mut pairs) = (OffsetMap::default(), Vec::new());
+            let (mut map, mut pairs) = (CopyOffsetMap::default(), Vec::new());
             let (mut source, mut target) = (3, 0);
             for (source_gap, target_gap, length) in steps {
                 (source, target) = (source + source_gap, target + target_gap);
@@ -199,30 +205,30 @@ mod tests {
                 pairs.extend((0..length).map(|step| (source + step, target + step)));
                 (source, target) = (source + length, target + length);
             }
-            let marks: Vec<i64> = marks.into_iter().collect();
+            let pinned: Vec<i64> = pinned.into_iter().collect();
             let exact = |offset: i64| pairs.iter().find(|(source, _)| *source >= offset).map_or(target, |(_, at)| *at);
             for offset in 0..source + 3 {
                 prop_assert_eq!(map.translate(offset), exact_offset(exact(offset)));
             }
-            map.shrink_to(&marks, max_runs);
+            map.shrink_to(&pinned, max_runs);
             prop_assert!(map.len() <= max_runs);
             for offset in 0..source + 3 {
                 let found = map.translate(offset).expect("something was copied");
                 prop_assert!(found.offset <= exact(offset), "{} is too late for {}", found.offset, offset);
                 prop_assert!(!found.is_exact || found.offset == exact(offset));
                 // Each needs one run.
-                if marks.contains(&offset) && 2 * marks.len() + 4 < max_runs {
+                if pinned.contains(&offset) && 2 * pinned.len() + 4 < max_runs {
                     prop_assert!(found.is_exact, "{offset} was asked for");
                 }
             }
-            prop_assert_eq!(map.to_string().parse::<OffsetMap>(), Ok(map));
+            prop_assert_eq!(map.to_string().parse::<CopyOffsetMap>(), Ok(map));
         }
     }
 
     #[test]
-    fn what_is_no_list_of_runs_is_refused() {
+    fn an_invalid_list_of_runs_is_rejected() {
         for text in ["1", "1,2", "x,1,1", "-1,1,1", "7fffffffffffffff,0,1", "1,1,1,1,1"] {
-            assert_eq!(text.parse::<OffsetMap>(), Err(()), "{text}");
+            assert_eq!(text.parse::<CopyOffsetMap>(), Err(()), "{text}");
         }
     }
 }

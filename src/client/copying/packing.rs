@@ -6,7 +6,7 @@
 //!
 //! Invariant: a batch with a wrong CRC is never sent, because it would get a correct one.
 
-use crate::consumer::{ConsumerBatch, ConsumerRecord};
+use crate::consumer::{ConsumerRecord, FetchedBatch};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::{self, BatchBuilder, Compression, Record};
 
@@ -18,11 +18,11 @@ const JOINED_BYTES: usize = 256 * 1024;
 const OVERHEAD_BYTES: usize = 128;
 
 /// The filter for records.
-pub type RecordFilter<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
+pub type RecordPredicate<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
 
 /// A batch to write, with the source of its records: first offset and count of each run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PackedBatch {
+pub struct CopyBatch {
     pub batch: Batch,
     /// The runs.
     pub sources: Vec<(i64, i64)>,
@@ -36,28 +36,28 @@ struct OpenBatch {
 }
 
 /// Prepares the fetched records of a partition for writing.
-pub struct BatchPacker<'a> {
-    filter: Option<RecordFilter<'a>>,
+pub struct CopyBatchPacker<'a> {
+    filter: Option<RecordPredicate<'a>>,
     /// The largest batch that the topic accepts, in bytes.
     bytes_max: usize,
     /// How many more records may be added.
-    left: u64,
+    remaining: u64,
     record_count: u64,
     open: Option<OpenBatch>,
-    packed: Vec<PackedBatch>,
+    packed: Vec<CopyBatch>,
 }
 
-impl<'a> BatchPacker<'a> {
-    /// A packer for all records, or for those that match a filter, up to `left`; batches have at most `bytes_max` bytes.
-    pub fn new(filter: Option<RecordFilter<'a>>, left: u64, bytes_max: usize) -> BatchPacker<'a> {
-        BatchPacker { filter, bytes_max, left, record_count: 0, open: None, packed: Vec::new() }
+impl<'a> CopyBatchPacker<'a> {
+    /// A packer for all records, or for those that match a filter, up to `remaining`; batches have at most `bytes_max` bytes.
+    pub fn new(filter: Option<RecordPredicate<'a>>, remaining: u64, bytes_max: usize) -> CopyBatchPacker<'a> {
+        CopyBatchPacker { filter, bytes_max, remaining, record_count: 0, open: None, packed: Vec::new() }
     }
 
     /// Adds the records of a batch before an offset. Returns the next offset.
     ///
     /// # Errors
     /// If the batch cannot be read: its position and the reason.
-    pub fn add(&mut self, read: &ConsumerBatch, end: i64) -> Result<i64, String> {
+    pub fn add(&mut self, read: &FetchedBatch, end: i64) -> Result<i64, String> {
         let header = &read.batch.header;
         let wrong = |reason: String| format!("{} at {}: {reason}", read.partition, header.base_offset);
         if !read.batch.crc_is_valid() {
@@ -66,13 +66,13 @@ impl<'a> BatchPacker<'a> {
         let count = i64::from(header.record_count);
         if self.filter.is_none()
             && is_reusable(read, end)
-            && count.unsigned_abs() <= self.left
+            && count.unsigned_abs() <= self.remaining
             && self.can_pass_through(&read.batch)
         {
             self.close_batch().map_err(|error| wrong(error.to_string()))?;
-            self.packed.push(PackedBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
-            (self.left, self.record_count) =
-                (self.left - count.unsigned_abs(), self.record_count + count.unsigned_abs());
+            self.packed.push(CopyBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
+            (self.remaining, self.record_count) =
+                (self.remaining - count.unsigned_abs(), self.record_count + count.unsigned_abs());
             return Ok(header.next_offset());
         }
         let compression = Compression::from_number(header.compression()).unwrap_or(Compression::None);
@@ -87,7 +87,7 @@ impl<'a> BatchPacker<'a> {
                 ConsumerRecord { partition: read.partition.clone(), record, leader_epoch: header.leader_epoch };
             if self.filter.is_none_or(|matches| matches(&fetched)) {
                 self.push(compression, &fetched.record).map_err(|error| wrong(error.to_string()))?;
-                if self.left == 0 {
+                if self.remaining == 0 {
                     return Ok(fetched.record.offset + 1);
                 }
             }
@@ -105,7 +105,7 @@ impl<'a> BatchPacker<'a> {
         let headers = record.headers.iter().map(|(name, value)| name.len() + bytes(value) + 10).sum::<usize>();
         let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
         let is_full = self.open.as_ref().is_some_and(|open| {
-            open.compression != compression || open.builder.size() + size > JOINED_BYTES.min(self.bytes_max)
+            open.compression != compression || open.builder.size_in_bytes() + size > JOINED_BYTES.min(self.bytes_max)
         });
         if is_full {
             self.close_batch()?;
@@ -120,13 +120,13 @@ impl<'a> BatchPacker<'a> {
             Some((first, count)) if *first + *count == record.offset => *count += 1,
             _ => open.sources.push((record.offset, 1)),
         }
-        (self.left, self.record_count) = (self.left - 1, self.record_count + 1);
+        (self.remaining, self.record_count) = (self.remaining - 1, self.record_count + 1);
         Ok(())
     }
 
     fn close_batch(&mut self) -> Result<(), records::RecordError> {
         if let Some(OpenBatch { builder, sources, .. }) = self.open.take() {
-            self.packed.push(PackedBatch { batch: builder.build()?, sources });
+            self.packed.push(CopyBatch { batch: builder.build()?, sources });
         }
         Ok(())
     }
@@ -138,21 +138,21 @@ impl<'a> BatchPacker<'a> {
 
     /// Whether the limit is reached.
     pub fn is_full(&self) -> bool {
-        self.left == 0
+        self.remaining == 0
     }
 
     /// The batches.
     ///
     /// # Errors
     /// If a codec refuses.
-    pub fn finish(mut self) -> Result<Vec<PackedBatch>, String> {
+    pub fn finish(mut self) -> Result<Vec<CopyBatch>, String> {
         self.close_batch().map_err(|error| error.to_string())?;
         Ok(self.packed)
     }
 }
 
 /// Whether a batch can be written unchanged: all of its records are needed, and brokers accept it from a producer.
-fn is_reusable(read: &ConsumerBatch, end: i64) -> bool {
+fn is_reusable(read: &FetchedBatch, end: i64) -> bool {
     let header = &read.batch.header;
     header.base_offset >= read.from
         && header.next_offset() <= end
@@ -167,17 +167,17 @@ mod tests {
     use crate::metadata::TopicPartition;
 
     /// Records from an offset on, each with its offset as its key.
-    fn read(base: i64, count: i64, value: usize, compression: Compression, from: i64) -> ConsumerBatch {
+    fn read(base: i64, count: i64, value: usize, compression: Compression, from: i64) -> FetchedBatch {
         let mut builder = BatchBuilder::new().base_offset(base).producer(7, 1, 40).compression(compression);
         for offset in base..base + count {
             builder.push(1_000 + offset, Some(offset.to_string().as_bytes()), Some(&vec![b'v'; value]), &[]);
         }
         let batch = builder.build().expect("a batch");
-        ConsumerBatch { partition: TopicPartition::new("orders", 0), batch, from }
+        FetchedBatch { partition: TopicPartition::new("orders", 0), batch, from }
     }
 
-    fn offsets(packed: &[PackedBatch]) -> Vec<i64> {
-        let decode = |one: &PackedBatch| records::decode(&one.batch).expect("records");
+    fn offsets(packed: &[CopyBatch]) -> Vec<i64> {
+        let decode = |one: &CopyBatch| records::decode(&one.batch).expect("records");
         let records: Vec<Record> = packed.iter().flat_map(decode).collect();
         let named = |record: &Record| {
             let offset = std::str::from_utf8(record.key.as_deref().expect("a key")).expect("text").parse::<i64>();
@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn a_large_batch_is_passed_through_and_small_ones_are_joined() {
         let large = read(10, 20, 1_000, Compression::None, 0);
-        let mut packer = BatchPacker::new(None, u64::MAX, 1 << 20);
+        let mut packer = CopyBatchPacker::new(None, u64::MAX, 1 << 20);
         assert_eq!(packer.add(&read(0, 3, 10, Compression::Lz4, 0), 100), Ok(3));
         assert_eq!(packer.add(&read(5, 5, 10, Compression::Lz4, 0), 100), Ok(10));
         assert_eq!(packer.add(&large, 100), Ok(30));
@@ -209,7 +209,7 @@ mod tests {
     fn ranges_limits_and_filters_leave_records_out() {
         let batch = read(100, 50, 1_000, Compression::None, 110);
         let is_even = |read: &ConsumerRecord| read.record.offset % 2 == 0;
-        type Case<'a> = (Option<RecordFilter<'a>>, u64, i64, i64, Vec<i64>);
+        type Case<'a> = (Option<RecordPredicate<'a>>, u64, i64, i64, Vec<i64>);
         let cases: [Case<'_>; 4] = [
             (None, u64::MAX, 1_000, 150, (110..150).collect()),
             (None, u64::MAX, 120, 120, (110..120).collect()),
@@ -217,7 +217,7 @@ mod tests {
             (Some(&is_even), 3, 1_000, 115, vec![110, 112, 114]),
         ];
         for (filter, left, end, next, expected) in cases {
-            let mut packer = BatchPacker::new(filter, left, 1 << 20);
+            let mut packer = CopyBatchPacker::new(filter, left, 1 << 20);
             assert_eq!(packer.add(&batch, end), Ok(next));
             assert_eq!(packer.is_full(), left == 3);
             assert_eq!(offsets(&packer.finish().expect("packs")), expected);
@@ -228,18 +228,19 @@ mod tests {
     fn batches_that_a_broker_would_reject_are_repacked() {
         let batch = read(0, 20, 1_000, Compression::None, 0).batch;
         let keeps = |record: &Record| record.offset % 3 != 0;
-        let records::FilterResult::Partial(compacted) = records::filter(&batch, Some(77), keeps).expect("filters")
+        let records::BatchFilterResult::Partial(compacted) =
+            records::filter_batch(&batch, Some(77), keeps).expect("filters")
         else {
             panic!("some stay");
         };
         let appended = batch.clone().with_log_append_time(5_000);
         for (batch, count) in [(compacted, 13), (appended, 20)] {
-            let read = ConsumerBatch { partition: TopicPartition::new("orders", 0), batch, from: 0 };
-            let mut packer = BatchPacker::new(None, u64::MAX, 4_000);
+            let read = FetchedBatch { partition: TopicPartition::new("orders", 0), batch, from: 0 };
+            let mut packer = CopyBatchPacker::new(None, u64::MAX, 4_000);
             assert_eq!(packer.add(&read, 100), Ok(20));
             let packed = packer.finish().expect("packs");
             assert!(packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000), "as the topic takes them");
-            for PackedBatch { batch, .. } in &packed {
+            for CopyBatch { batch, .. } in &packed {
                 let header = batch.header;
                 assert_eq!(header.record_count, header.last_offset_delta + 1);
                 assert!(!header.is_log_append_time() && header.delete_horizon_ms().is_none());
@@ -256,12 +257,12 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_not_passed_on() {
+    fn a_corrupt_batch_is_not_copied() {
         let mut read = read(0, 20, 1_000, Compression::None, 0);
         let mut bytes = read.batch.to_bytes().to_vec();
         *bytes.last_mut().expect("a byte") ^= 1;
         read.batch = Batch::parse(&bytes.into(), 0).expect("a batch");
-        let error = BatchPacker::new(None, u64::MAX, 1 << 20).add(&read, 100).expect_err("it is damaged");
+        let error = CopyBatchPacker::new(None, u64::MAX, 1 << 20).add(&read, 100).expect_err("it is damaged");
         assert_eq!(error, "orders-0 at 0: the batch's CRC is wrong");
     }
 }

@@ -9,12 +9,12 @@
 //! Not here: racks.
 
 use crate::metadata::TopicPartition;
-use kafkarium_protocol::consumer_protocol::Subscription;
+use kafkarium_protocol::consumer_protocol::ConsumerSubscription;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignor, with its name in the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Assignor {
+pub enum PartitionAssignor {
     /// Of each topic, a member gets partitions that follow one another.
     Range,
     /// Distributes the partitions of all topics in turn.
@@ -23,37 +23,38 @@ pub enum Assignor {
     CooperativeSticky,
 }
 
-impl Assignor {
+impl PartitionAssignor {
     /// All of them.
-    pub const ALL: [Assignor; 3] = [Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky];
+    pub const ALL: [PartitionAssignor; 3] =
+        [PartitionAssignor::Range, PartitionAssignor::RoundRobin, PartitionAssignor::CooperativeSticky];
 
     /// Its name on the wire.
     pub fn name(self) -> &'static str {
         match self {
-            Assignor::Range => "range",
-            Assignor::RoundRobin => "roundrobin",
-            Assignor::CooperativeSticky => "cooperative-sticky",
+            PartitionAssignor::Range => "range",
+            PartitionAssignor::RoundRobin => "roundrobin",
+            PartitionAssignor::CooperativeSticky => "cooperative-sticky",
         }
     }
 
     /// The assignor with a name.
-    pub fn from_name(name: &str) -> Option<Assignor> {
-        Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
+    pub fn from_name(name: &str) -> Option<PartitionAssignor> {
+        PartitionAssignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
     /// Whether members keep their partitions during a rebalance.
     pub fn is_cooperative(self) -> bool {
-        self == Assignor::CooperativeSticky
+        self == PartitionAssignor::CooperativeSticky
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
-    pub fn assign(self, members: &[MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
+    pub fn assign(self, members: &[MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
         let mut members: Vec<&MemberSubscription> = members.iter().collect();
         members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
-            Assignor::Range => range(&members, partitions),
-            Assignor::RoundRobin => round_robin(&members, partitions),
-            Assignor::CooperativeSticky => cooperative_sticky(&members, partitions),
+            PartitionAssignor::Range => assign_range(&members, partitions),
+            PartitionAssignor::RoundRobin => assign_round_robin(&members, partitions),
+            PartitionAssignor::CooperativeSticky => assign_sticky(&members, partitions),
         }
     }
 }
@@ -62,17 +63,17 @@ impl Assignor {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberSubscription {
     /// Its id.
-    pub member: String,
+    pub member_id: String,
     /// Its `group.instance.id`, if it is static.
-    pub instance: Option<String>,
+    pub instance_id: Option<String>,
     /// The member's subscription.
-    pub subscription: Subscription,
+    pub subscription: ConsumerSubscription,
 }
 
 impl MemberSubscription {
     /// Kafka's order of members: static ones first, by instance; others by id.
     fn sort_key(&self) -> (bool, &str) {
-        (self.instance.is_none(), self.instance.as_deref().unwrap_or(&self.member))
+        (self.instance_id.is_none(), self.instance_id.as_deref().unwrap_or(&self.member_id))
     }
 
     fn subscribes_to(&self, topic: &str) -> bool {
@@ -81,37 +82,38 @@ impl MemberSubscription {
 }
 
 /// The assignment of each member, by its id.
-pub type Assignments = BTreeMap<String, Vec<TopicPartition>>;
+pub type GroupAssignment = BTreeMap<String, Vec<TopicPartition>>;
 
-fn empty_assignments(members: &[&MemberSubscription]) -> Assignments {
-    members.iter().map(|subscriber| (subscriber.member.clone(), Vec::new())).collect()
+fn empty_assignments(members: &[&MemberSubscription]) -> GroupAssignment {
+    members.iter().map(|subscriber| (subscriber.member_id.clone(), Vec::new())).collect()
 }
 
-fn assign_to(assignments: &mut Assignments, member: &str, partition: TopicPartition) {
+fn assign_to(assignments: &mut GroupAssignment, member: &str, partition: TopicPartition) {
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
-fn range(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
+fn assign_range(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     for (topic, count) in partitions {
-        let takers: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
-        let Ok(takers_count) = i32::try_from(takers.len()) else { continue };
-        if takers_count == 0 {
+        let candidates: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
+        let Ok(candidate_count) = i32::try_from(candidates.len()) else { continue };
+        if candidate_count == 0 {
             continue;
         }
-        let (each, more) = (count / takers_count, count % takers_count);
+        let (per_member, extra) = (count / candidate_count, count % candidate_count);
         let mut next = 0;
-        for (index, taker) in (0..).zip(takers) {
-            let end = next + each + i32::from(index < more);
-            (next..end)
-                .for_each(|number| assign_to(&mut assignments, &taker.member, TopicPartition::new(topic, number)));
+        for (index, candidate) in (0..).zip(candidates) {
+            let end = next + per_member + i32::from(index < extra);
+            (next..end).for_each(|number| {
+                assign_to(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number))
+            });
             next = end;
         }
     }
     assignments
 }
 
-fn round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
+fn assign_round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     let mut cycle = members.iter().cycle();
     for (topic, count) in partitions {
@@ -119,8 +121,8 @@ fn round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i3
             continue;
         }
         for number in 0..*count {
-            let taker = cycle.find(|subscriber| subscriber.subscribes_to(topic)).expect("somebody wants the topic");
-            assign_to(&mut assignments, &taker.member, TopicPartition::new(topic, number));
+            let candidate = cycle.find(|subscriber| subscriber.subscribes_to(topic)).expect("somebody wants the topic");
+            assign_to(&mut assignments, &candidate.member_id, TopicPartition::new(topic, number));
         }
     }
     assignments
@@ -129,11 +131,11 @@ fn round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i3
 /// The partitions of each member, by its index in Kafka's order.
 type PartitionsByMember = Vec<BTreeSet<TopicPartition>>;
 
-fn cooperative_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> Assignments {
+fn assign_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let owned = current_owners(members, partitions);
     let mut loads: PartitionsByMember = vec![BTreeSet::new(); members.len()];
     for (partition, owner) in &owned {
-        if let OwnerClaim::One { index, .. } = owner {
+        if let PartitionOwner::One { index, .. } = owner {
             loads[*index].insert(partition.clone());
         }
     }
@@ -143,10 +145,10 @@ fn cooperative_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<Str
     for (subscriber, load) in members.iter().zip(loads) {
         for partition in load {
             // The present owner has to revoke it first; then there is another rebalance.
-            let is_held = matches!(owned.get(&partition), Some(OwnerClaim::One { index, .. })
-                if members[*index].member != subscriber.member);
+            let is_held = matches!(owned.get(&partition), Some(PartitionOwner::One { index, .. })
+                if members[*index].member_id != subscriber.member_id);
             if !is_held {
-                assign_to(&mut assignments, &subscriber.member, partition);
+                assign_to(&mut assignments, &subscriber.member_id, partition);
             }
         }
     }
@@ -155,7 +157,7 @@ fn cooperative_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<Str
 
 /// The present owner of a partition, as members report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum OwnerClaim {
+enum PartitionOwner {
     One {
         index: usize,
         generation: i32,
@@ -170,8 +172,8 @@ enum OwnerClaim {
 fn current_owners(
     members: &[&MemberSubscription],
     partitions: &BTreeMap<String, i32>,
-) -> BTreeMap<TopicPartition, OwnerClaim> {
-    let mut owned: BTreeMap<TopicPartition, OwnerClaim> = BTreeMap::new();
+) -> BTreeMap<TopicPartition, PartitionOwner> {
+    let mut owned: BTreeMap<TopicPartition, PartitionOwner> = BTreeMap::new();
     for (index, subscriber) in members.iter().enumerate() {
         let generation = subscriber.subscription.generation;
         for (topic, number) in &subscriber.subscription.owned {
@@ -179,13 +181,14 @@ fn current_owners(
             if !is_there || !subscriber.subscribes_to(topic) {
                 continue;
             }
-            let mine = OwnerClaim::One { index, generation };
+            let mine = PartitionOwner::One { index, generation };
             let known = owned.entry(TopicPartition::new(topic, *number)).or_insert(mine);
-            let (OwnerClaim::One { generation: theirs, .. } | OwnerClaim::Disputed { generation: theirs }) = *known;
+            let (PartitionOwner::One { generation: theirs, .. } | PartitionOwner::Disputed { generation: theirs }) =
+                *known;
             if generation > theirs {
                 *known = mine;
             } else if generation == theirs && *known != mine {
-                *known = OwnerClaim::Disputed { generation };
+                *known = PartitionOwner::Disputed { generation };
             }
         }
     }
@@ -196,23 +199,23 @@ fn current_owners(
 fn assign_unowned(
     members: &[&MemberSubscription],
     partitions: &BTreeMap<String, i32>,
-    owned: &BTreeMap<TopicPartition, OwnerClaim>,
+    owned: &BTreeMap<TopicPartition, PartitionOwner>,
     loads: &mut PartitionsByMember,
 ) {
     let mut free: Vec<(usize, TopicPartition)> = Vec::new();
     for (topic, count) in partitions {
-        let takers = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
+        let candidates = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
         for partition in (0..*count).map(|number| TopicPartition::new(topic, number)) {
-            if takers > 0 && !matches!(owned.get(&partition), Some(OwnerClaim::One { .. })) {
-                free.push((takers, partition));
+            if candidates > 0 && !matches!(owned.get(&partition), Some(PartitionOwner::One { .. })) {
+                free.push((candidates, partition));
             }
         }
     }
     free.sort_unstable();
     for (_, partition) in free {
-        let takers = (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
-        let taker = takers.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
-        loads[taker].insert(partition);
+        let candidates = (0..members.len()).filter(|index| members[*index].subscribes_to(&partition.topic));
+        let candidate = candidates.min_by_key(|index| loads[*index].len()).expect("somebody wants the topic");
+        loads[candidate].insert(partition);
     }
 }
 
@@ -226,13 +229,13 @@ fn balance(members: &[&MemberSubscription], loads: &mut PartitionsByMember) {
 }
 
 fn next_move(members: &[&MemberSubscription], loads: &PartitionsByMember) -> Option<(usize, usize, TopicPartition)> {
-    let mut givers: Vec<usize> = (0..members.len()).collect();
-    givers.sort_by_key(|index| std::cmp::Reverse(loads[*index].len()));
-    for from in givers {
-        let mut takers: Vec<usize> =
+    let mut donors: Vec<usize> = (0..members.len()).collect();
+    donors.sort_by_key(|index| std::cmp::Reverse(loads[*index].len()));
+    for from in donors {
+        let mut candidates: Vec<usize> =
             (0..members.len()).filter(|to| loads[*to].len() + 2 <= loads[from].len()).collect();
-        takers.sort_by_key(|index| loads[*index].len());
-        for to in takers {
+        candidates.sort_by_key(|index| loads[*index].len());
+        for to in candidates {
             // The last one, so that a member keeps its first partitions.
             if let Some(partition) =
                 loads[from].iter().rev().find(|partition| members[to].subscribes_to(&partition.topic))
@@ -250,26 +253,26 @@ mod tests {
     use proptest::prelude::*;
 
     fn subscriber(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> MemberSubscription {
-        let subscription = Subscription {
+        let subscription = ConsumerSubscription {
             topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
             owned: owned.iter().map(|(topic, number)| ((*topic).to_owned(), *number)).collect(),
             generation,
         };
-        MemberSubscription { member: member.to_owned(), instance: None, subscription }
+        MemberSubscription { member_id: member.to_owned(), instance_id: None, subscription }
     }
 
     fn counts(topics: &[(&str, i32)]) -> BTreeMap<String, i32> {
         topics.iter().map(|(topic, count)| ((*topic).to_owned(), *count)).collect()
     }
 
-    fn names(assignments: &Assignments, member: &str) -> Vec<String> {
+    fn names(assignments: &GroupAssignment, member: &str) -> Vec<String> {
         assignments[member].iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn range_gives_the_first_members_one_more_of_every_topic() {
         let members = [subscriber("b", &["t", "u"], &[], -1), subscriber("a", &["t", "u"], &[], -1)];
-        let shared = Assignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
+        let shared = PartitionAssignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
         assert_eq!(names(&shared, "a"), ["t-0", "t-1", "u-0", "u-1"]);
         assert_eq!(names(&shared, "b"), ["t-2", "u-2"]);
     }
@@ -277,8 +280,8 @@ mod tests {
     #[test]
     fn static_members_come_first_by_their_instance() {
         let mut members = [subscriber("a", &["t"], &[], -1), subscriber("z", &["t"], &[], -1)];
-        members[1].instance = Some("one".to_owned());
-        let shared = Assignor::Range.assign(&members, &counts(&[("t", 1)]));
+        members[1].instance_id = Some("one".to_owned());
+        let shared = PartitionAssignor::Range.assign(&members, &counts(&[("t", 1)]));
         assert_eq!((names(&shared, "a").len(), names(&shared, "z").len()), (0, 1));
     }
 
@@ -290,7 +293,7 @@ mod tests {
             subscriber("c1", &["t0", "t1"], &[], -1),
             subscriber("c2", &["t0", "t1", "t2"], &[], -1),
         ];
-        let shared = Assignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
+        let shared = PartitionAssignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
         assert_eq!(names(&shared, "c0"), ["t0-0"]);
         assert_eq!(names(&shared, "c1"), ["t1-0"]);
         assert_eq!(names(&shared, "c2"), ["t1-1", "t2-0", "t2-1", "t2-2"]);
@@ -300,17 +303,17 @@ mod tests {
     fn sticky_gives_a_newcomer_nothing_that_is_still_owned() {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
         let first = [subscriber("a", &["t"], &owned, 4), subscriber("b", &["t"], &[], -1)];
-        let shared = Assignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
+        let shared = PartitionAssignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
         assert_eq!((names(&shared, "a"), names(&shared, "b").len()), (vec!["t-0".to_owned(), "t-1".to_owned()], 0));
         let then = [subscriber("a", &["t"], &owned[..2], 5), subscriber("b", &["t"], &[], 5)];
-        let shared = Assignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
+        let shared = PartitionAssignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
         assert_eq!(names(&shared, "b"), ["t-2", "t-3"]);
     }
 
     #[test]
-    fn the_newest_generation_is_right_about_what_it_owns() {
+    fn the_newest_generation_wins_an_ownership_conflict() {
         let members = [subscriber("old", &["t"], &[("t", 0), ("t", 1)], 3), subscriber("new", &["t"], &[("t", 0)], 4)];
-        let shared = Assignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
+        let shared = PartitionAssignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
         assert_eq!((names(&shared, "old"), names(&shared, "new")), (vec!["t-1".to_owned()], vec!["t-0".to_owned()]));
     }
 
@@ -347,25 +350,25 @@ mod tests {
                 .map(|(_, count)| count)
                 .sum();
             let expected = usize::try_from(expected).expect("positive");
-            let given = |shared: &Assignments| shared.values().map(Vec::len).sum::<usize>();
+            let given = |shared: &GroupAssignment| shared.values().map(Vec::len).sum::<usize>();
             let mut last = BTreeMap::new();
             for round in 0..ROUNDS_MAX {
                 if given(&last) == expected {
                     break;
                 }
-                let shared = Assignor::CooperativeSticky.assign(&members, &partitions);
+                let shared = PartitionAssignor::CooperativeSticky.assign(&members, &partitions);
                 let mut owners: BTreeMap<&TopicPartition, &str> = BTreeMap::new();
                 for (member, given) in &shared {
                     for partition in given {
                         prop_assert!(owners.insert(partition, member).is_none(), "{partition} has two owners");
-                        let owned_by_other = members.iter().any(|other| other.member != *member
+                        let owned_by_other = members.iter().any(|other| other.member_id != *member
                             && other.subscribes_to(&partition.topic)
                             && other.subscription.owned.contains(&(partition.topic.clone(), partition.partition)));
                         prop_assert!(!owned_by_other, "{partition} was not given up in round {round}");
                     }
                 }
                 for subscriber in &mut members {
-                    let given = &shared[&subscriber.member];
+                    let given = &shared[&subscriber.member_id];
                     subscriber.subscription.owned =
                         given.iter().map(|partition| (partition.topic.clone(), partition.partition)).collect();
                     subscriber.subscription.generation += 1;
@@ -373,10 +376,10 @@ mod tests {
                 last = shared;
             }
             prop_assert_eq!(given(&last), expected);
-            for (member, more) in &last {
+            for (member, extra) in &last {
                 for other in &members {
-                    let could_move = more.iter().any(|partition| other.subscribes_to(&partition.topic));
-                    prop_assert!(!could_move || last[&other.member].len() + 2 > more.len(), "{} has too many", member);
+                    let could_move = extra.iter().any(|partition| other.subscribes_to(&partition.topic));
+                    prop_assert!(!could_move || last[&other.member_id].len() + 2 > extra.len(), "{} has too many", member);
                 }
             }
         }

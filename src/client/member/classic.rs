@@ -8,9 +8,9 @@
 //!
 //! Not here: changes of the subscription.
 
-use super::assignor::{Assignments, Assignor, MemberSubscription};
-use super::coordinator::CoordinatorOutcome;
-use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
+use super::assignor::{GroupAssignment, MemberSubscription, PartitionAssignor};
+use super::coordinator::GroupResponseStatus;
+use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition};
 use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -23,7 +23,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{
-    Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
+    ConsumerSubscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::text;
@@ -38,23 +38,23 @@ pub(super) const MISSING_TOPIC_MS: u64 = 1_000;
 
 /// Where a member is between two generations.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-enum ClassicPhase {
+enum ClassicMemberPhase {
     /// It has to send a JoinGroup, or waits for the response.
     #[default]
     Joining,
     /// It is the leader, and needs the topics' partitions.
     Assigning(Vec<MemberSubscription>),
     /// It has to send a SyncGroup, or waits for the response.
-    Syncing(Assignments),
+    Syncing(GroupAssignment),
     /// It is a member.
     Stable,
     /// It commits processed offsets before it rejoins, until a time in milliseconds at most.
     Releasing { until_ms: u64 },
 }
 
-/// The basis of the leader's assignment.
+/// The topics and partition counts for which the leader computed the assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct WatchedTopics {
+struct AssignmentSnapshot {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
@@ -64,20 +64,20 @@ struct WatchedTopics {
 
 /// A member's state in the classic protocol.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ClassicState {
-    phase: ClassicPhase,
-    assignor: Option<Assignor>,
+pub(super) struct ClassicMemberState {
+    phase: ClassicMemberPhase,
+    assignor: Option<PartitionAssignor>,
     heartbeat_at_ms: u64,
-    watched: Option<WatchedTopics>,
+    watched: Option<AssignmentSnapshot>,
     rejoin_reason: &'static str,
-    /// It took over an assignment that may be half of a move.
+    /// It took over an assignment that may be the first half of a cooperative rebalance.
     must_assign: bool,
 }
 
 impl GroupMember {
     /// Sends the next request of the group protocol, if one is due.
     pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut Output) {
-        if let ClassicPhase::Releasing { until_ms } = self.classic.phase
+        if let ClassicMemberPhase::Releasing { until_ms } = self.classic.phase
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
             self.finish_revocation();
@@ -86,36 +86,40 @@ impl GroupMember {
             return output.wake_at(self.not_before_ms);
         }
         match &self.classic.phase {
-            ClassicPhase::Joining => self.send_once(output, PendingRequest::Join, GroupMember::join_request),
-            ClassicPhase::Assigning(candidates) => {
+            ClassicMemberPhase::Joining => {
+                self.send_unless_in_flight(output, MemberRequestKind::Join, GroupMember::join_request)
+            }
+            ClassicMemberPhase::Assigning(candidates) => {
                 let topics: Vec<String> = subscribed_topics(candidates);
-                if !self.has_in_flight(|pending| *pending == PendingRequest::Topics) {
+                if !self.has_in_flight(|pending| *pending == MemberRequestKind::Topics) {
                     self.send_request(
                         output,
                         RequestTarget::Any,
-                        MetadataCache::request(Some(&topics), false),
-                        PendingRequest::Topics,
+                        MetadataCache::build_request(Some(&topics), false),
+                        MemberRequestKind::Topics,
                     );
                 }
             }
-            ClassicPhase::Syncing(_) => self.send_once(output, PendingRequest::Sync, GroupMember::sync_request),
-            ClassicPhase::Stable => {
-                self.heartbeat(now_ms, output);
-                self.watch_topics(now_ms, output);
+            ClassicMemberPhase::Syncing(_) => {
+                self.send_unless_in_flight(output, MemberRequestKind::Sync, GroupMember::sync_request)
             }
-            ClassicPhase::Releasing { .. } => self.heartbeat(now_ms, output),
+            ClassicMemberPhase::Stable => {
+                self.send_classic_heartbeat(now_ms, output);
+                self.check_topic_metadata(now_ms, output);
+            }
+            ClassicMemberPhase::Releasing { .. } => self.send_classic_heartbeat(now_ms, output),
         }
     }
 
     /// Whether the coordinator accepts its commits and heartbeats.
     pub(super) fn is_in_classic_generation(&self) -> bool {
-        matches!(self.classic.phase, ClassicPhase::Stable | ClassicPhase::Releasing { .. })
+        matches!(self.classic.phase, ClassicMemberPhase::Stable | ClassicMemberPhase::Releasing { .. })
     }
 
-    pub(super) fn send_once(
+    pub(super) fn send_unless_in_flight(
         &mut self,
         output: &mut Output,
-        pending: PendingRequest,
+        pending: MemberRequestKind,
         request: impl Fn(&GroupMember) -> Request,
     ) {
         if let Some(coordinator) = self.coordinator
@@ -130,20 +134,20 @@ impl GroupMember {
         GroupId(text(&self.options.group))
     }
 
-    pub(super) fn instance(&self) -> Option<StrBytes> {
-        self.options.instance.as_deref().map(text)
+    pub(super) fn wire_instance_id(&self) -> Option<StrBytes> {
+        self.options.instance_id.as_deref().map(text)
     }
 
     fn join_request(&self) -> Request {
         let is_cooperative = self.options.is_cooperative();
         let owned = |partition: &TopicPartition| (partition.topic.clone(), partition.partition);
-        let subscription = Subscription {
+        let subscription = ConsumerSubscription {
             topics: self.options.topics.clone(),
             owned: if is_cooperative { self.owned.iter().map(owned).collect() } else { Vec::new() },
             generation: self.generation,
         };
         let metadata = encode_subscription(&subscription);
-        let protocol = |assignor: &Assignor| {
+        let protocol = |assignor: &PartitionAssignor| {
             JoinGroupRequestProtocol::default().with_name(text(assignor.name())).with_metadata(metadata.clone())
         };
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
@@ -154,7 +158,7 @@ impl GroupMember {
                 .with_session_timeout_ms(milliseconds(self.options.session_timeout_ms))
                 .with_rebalance_timeout_ms(milliseconds(self.options.rebalance_timeout_ms))
                 .with_member_id(text(&self.member_id))
-                .with_group_instance_id(self.instance())
+                .with_group_instance_id(self.wire_instance_id())
                 .with_protocol_type(text(PROTOCOL_TYPE))
                 .with_protocols(self.options.assignors.iter().map(protocol).collect())
                 .with_reason(reason),
@@ -163,7 +167,7 @@ impl GroupMember {
 
     pub(super) fn on_join_response(&mut self, now_ms: u64, response: Option<Response>) {
         let Some(Response::JoinGroup(response)) = response else { return };
-        if self.classic.phase != ClassicPhase::Joining {
+        if self.classic.phase != ClassicMemberPhase::Joining {
             return;
         }
         if ErrorCode::from_code(response.error_code) == ErrorCode::MemberIdRequired {
@@ -171,7 +175,7 @@ impl GroupMember {
             self.member_id = response.member_id.to_string();
             return;
         }
-        if self.handle_outcome(now_ms, CoordinatorOutcome::from_code(response.error_code)) {
+        if self.handle_outcome(now_ms, GroupResponseStatus::from_code(response.error_code)) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
             self.begin_sync(&response);
@@ -180,7 +184,7 @@ impl GroupMember {
 
     fn begin_sync(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
-        let Some(assignor) = Assignor::from_name(name) else {
+        let Some(assignor) = PartitionAssignor::from_name(name) else {
             return self
                 .fail(ConsumerError::other(format!("{}: the assignor {name} is not known here", self.options.group)));
         };
@@ -189,42 +193,42 @@ impl GroupMember {
         self.classic.must_assign = false;
         let leads = response.leader.as_str() == self.member_id;
         if !leads {
-            self.classic.phase = ClassicPhase::Syncing(Assignments::new());
+            self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
             return;
         }
         let mut candidates = Vec::new();
         for member in &response.members {
             // A member with an unreadable subscription gets no partitions.
             let subscription = decode_subscription(member.metadata.clone()).unwrap_or_default();
-            let instance = member.group_instance_id.as_ref().map(ToString::to_string);
-            candidates.push(MemberSubscription { member: member.member_id.to_string(), instance, subscription });
+            let instance_id = member.group_instance_id.as_ref().map(ToString::to_string);
+            candidates.push(MemberSubscription { member_id: member.member_id.to_string(), instance_id, subscription });
         }
         if response.skip_assignment {
             // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
             // (KIP-814).
-            self.classic.phase = ClassicPhase::Syncing(Assignments::new());
+            self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
             self.classic.watched =
-                Some(WatchedTopics { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
+                Some(AssignmentSnapshot { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
             // Before its restart it may have lost partitions of this generation without reporting it: then no member
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
         } else {
-            self.classic.phase = ClassicPhase::Assigning(candidates);
+            self.classic.phase = ClassicMemberPhase::Assigning(candidates);
         }
     }
 
     pub(super) fn on_topic_metadata(&mut self, now_ms: u64, response: Option<Response>) {
-        let ClassicPhase::Assigning(candidates) = &self.classic.phase else { return };
+        let ClassicMemberPhase::Assigning(candidates) = &self.classic.phase else { return };
         let (Some(response), Some(assignor)) = (response, self.classic.assignor) else {
             self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             return;
         };
         let topics = subscribed_topics(candidates);
         let partitions = self.count_partitions(&topics, &response);
-        let ClassicPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
-        self.classic.phase = ClassicPhase::Syncing(assignor.assign(&candidates, &partitions));
+        let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
+        self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(WatchedTopics { topics, partitions: Some(partitions), check_at_ms });
+        self.classic.watched = Some(AssignmentSnapshot { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.
@@ -242,12 +246,12 @@ impl GroupMember {
     }
 
     fn sync_request(&self) -> Request {
-        let given = match &self.classic.phase {
-            ClassicPhase::Syncing(assignments) => assignments.iter().collect(),
+        let assigned = match &self.classic.phase {
+            ClassicMemberPhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
         };
         let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
-            let partitions = partitions.iter().map(|given| (given.topic.clone(), given.partition)).collect();
+            let partitions = partitions.iter().map(|assigned| (assigned.topic.clone(), assigned.partition)).collect();
             SyncGroupRequestAssignment::default()
                 .with_member_id(text(member))
                 .with_assignment(encode_assignment(&partitions))
@@ -257,33 +261,33 @@ impl GroupMember {
                 .with_group_id(self.group_id())
                 .with_generation_id(self.generation)
                 .with_member_id(text(&self.member_id))
-                .with_group_instance_id(self.instance())
+                .with_group_instance_id(self.wire_instance_id())
                 .with_protocol_type(Some(text(PROTOCOL_TYPE)))
                 .with_protocol_name(self.classic.assignor.map(|assignor| text(assignor.name())))
-                .with_assignments(given.into_iter().map(assignment).collect()),
+                .with_assignments(assigned.into_iter().map(assignment).collect()),
         )
     }
 
     pub(super) fn on_sync_response(&mut self, now_ms: u64, response: Option<Response>) {
-        if !matches!(self.classic.phase, ClassicPhase::Syncing(_)) {
+        if !matches!(self.classic.phase, ClassicMemberPhase::Syncing(_)) {
             return;
         }
         let Some(Response::SyncGroup(response)) = response else {
             // Other members may lack their assignment, so it requests a new generation.
-            self.classic.phase = ClassicPhase::Joining;
+            self.classic.phase = ClassicMemberPhase::Joining;
             return;
         };
-        let verdict = CoordinatorOutcome::from_code(response.error_code);
-        if verdict != CoordinatorOutcome::Success {
-            self.classic.phase = ClassicPhase::Joining;
+        let outcome = GroupResponseStatus::from_code(response.error_code);
+        if outcome != GroupResponseStatus::Success {
+            self.classic.phase = ClassicMemberPhase::Joining;
         }
-        if !self.handle_outcome(now_ms, verdict) {
+        if !self.handle_outcome(now_ms, outcome) {
             return;
         }
         match decode_assignment(response.assignment) {
-            Some(given) => {
+            Some(assigned) => {
                 let partition = |(topic, partition): (String, i32)| TopicPartition { topic, partition };
-                self.apply_assignment(now_ms, given.into_iter().map(partition).collect());
+                self.apply_assignment(now_ms, assigned.into_iter().map(partition).collect());
             }
             None => self
                 .fail(ConsumerError::other(format!("{}: the leader's assignment cannot be read", self.options.group))),
@@ -292,25 +296,25 @@ impl GroupMember {
 
     /// Takes a new assignment: revokes partitions that are not in it, and then joins again so that other members get
     /// them (KIP-429).
-    fn apply_assignment(&mut self, now_ms: u64, given: BTreeSet<TopicPartition>) {
-        self.classic.phase = ClassicPhase::Stable;
+    fn apply_assignment(&mut self, now_ms: u64, assigned: BTreeSet<TopicPartition>) {
+        self.classic.phase = ClassicMemberPhase::Stable;
         self.classic.rejoin_reason = "";
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
         self.commit_at_ms = self.next_commit_ms(now_ms);
-        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
-        let added = given.difference(&self.owned).cloned();
+        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&assigned).cloned().collect();
+        let added = assigned.difference(&self.owned).cloned();
         self.awaiting_offsets.extend(added);
-        self.awaiting_offsets.retain(|partition| given.contains(partition));
-        self.events.push(MemberEvent::Joined { generation: self.generation, partitions: given.len() });
-        self.owned = given;
+        self.awaiting_offsets.retain(|partition| assigned.contains(partition));
+        self.events.push(MembershipEvent::Joined { generation: self.generation, partitions: assigned.len() });
+        self.owned = assigned;
         if !revoked.is_empty() {
             self.owned.extend(revoked.iter().cloned());
             self.revoke(revoked);
             self.classic.rejoin_reason = "others are to have what was given up";
-            self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
+            self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         } else if std::mem::take(&mut self.classic.must_assign) {
             self.classic.rejoin_reason = "the leader came back and does not know what was given up before";
-            self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
+            self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
         }
     }
 
@@ -318,48 +322,50 @@ impl GroupMember {
     /// cooperative one none.
     pub(super) fn rejoin(&mut self, now_ms: u64) {
         match self.classic.phase {
-            ClassicPhase::Stable => {
+            ClassicMemberPhase::Stable => {
                 if !self.options.is_cooperative() {
                     self.revoke(self.owned.clone());
                 }
-                self.classic.phase = ClassicPhase::Releasing { until_ms: self.release_until_ms(now_ms) };
+                self.classic.phase = ClassicMemberPhase::Releasing { until_ms: self.revocation_deadline_ms(now_ms) };
             }
-            ClassicPhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            ClassicMemberPhase::Joining => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
             // It is on its way there.
-            ClassicPhase::Assigning(_) | ClassicPhase::Syncing(_) | ClassicPhase::Releasing { .. } => {}
+            ClassicMemberPhase::Assigning(_)
+            | ClassicMemberPhase::Syncing(_)
+            | ClassicMemberPhase::Releasing { .. } => {}
         }
     }
 
     /// Forgets the revoked partitions, and joins again at once.
     pub(super) fn finish_revocation(&mut self) {
         self.clear_revoked();
-        self.classic.phase = ClassicPhase::Joining;
+        self.classic.phase = ClassicMemberPhase::Joining;
     }
 
     /// Whether it is between two generations and commits processed offsets.
     pub(super) fn is_leaving_generation(&self) -> bool {
-        matches!(self.classic.phase, ClassicPhase::Releasing { .. })
+        matches!(self.classic.phase, ClassicMemberPhase::Releasing { .. })
     }
 
     /// It has lost its partitions, and rejoins like a new member.
     pub(super) fn rejoin_as_new(&mut self, now_ms: u64) {
         self.lose_partitions();
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
-        self.classic.phase = ClassicPhase::Joining;
+        self.classic.phase = ClassicMemberPhase::Joining;
     }
 
-    fn heartbeat(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
         if now_ms < self.classic.heartbeat_at_ms {
             return output.wake_at(self.classic.heartbeat_at_ms);
         }
-        let pending = PendingRequest::Heartbeat { generation: self.generation };
-        self.send_once(output, pending, |member| {
+        let pending = MemberRequestKind::Heartbeat { generation: self.generation };
+        self.send_unless_in_flight(output, pending, |member| {
             Request::Heartbeat(
                 HeartbeatRequest::default()
                     .with_group_id(member.group_id())
                     .with_generation_id(member.generation)
                     .with_member_id(text(&member.member_id))
-                    .with_group_instance_id(member.instance()),
+                    .with_group_instance_id(member.wire_instance_id()),
             )
         });
     }
@@ -370,26 +376,28 @@ impl GroupMember {
         }
         let Some(Response::Heartbeat(response)) = response else { return };
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
-        let verdict = CoordinatorOutcome::from_code(response.error_code);
-        if verdict == CoordinatorOutcome::Rejoin && self.classic.rejoin_reason.is_empty() {
+        let outcome = GroupResponseStatus::from_code(response.error_code);
+        if outcome == GroupResponseStatus::Rejoin && self.classic.rejoin_reason.is_empty() {
             self.classic.rejoin_reason = "the group is rebalancing";
         }
-        self.handle_outcome(now_ms, verdict);
+        self.handle_outcome(now_ms, outcome);
     }
 
-    fn watch_topics(&mut self, now_ms: u64, output: &mut Output) {
+    fn check_topic_metadata(&mut self, now_ms: u64, output: &mut Output) {
         let Some(watched) = &self.classic.watched else { return };
         if now_ms < watched.check_at_ms {
             return output.wake_at(watched.check_at_ms);
         }
         if watched.partitions.is_none() {
-            return self.send_once(output, PendingRequest::DescribeGroup { generation: self.generation }, |member| {
-                Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.group_id()]))
-            });
+            return self.send_unless_in_flight(
+                output,
+                MemberRequestKind::DescribeGroup { generation: self.generation },
+                |member| Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.group_id()])),
+            );
         }
-        let pending = PendingRequest::Watch { generation: self.generation };
+        let pending = MemberRequestKind::Watch { generation: self.generation };
         if !self.has_in_flight(|other| *other == pending) {
-            let request = MetadataCache::request(Some(&watched.topics), false);
+            let request = MetadataCache::build_request(Some(&watched.topics), false);
             self.send_request(output, RequestTarget::Any, request, pending);
         }
     }
@@ -397,24 +405,24 @@ impl GroupMember {
     /// A static leader that has restarted finds out which partitions existed when they were assigned: all that some
     /// member has. A topic that changed before it was back would else stay without a reader.
     pub(super) fn on_group_described(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClassicPhase::Stable {
+        if generation != self.generation || self.classic.phase != ClassicMemberPhase::Stable {
             return;
         }
         let Some(Response::DescribeGroups(response)) = response else { return };
         let (Some(group), Some(watched)) = (response.groups.first(), &mut self.classic.watched) else { return };
-        match CoordinatorOutcome::from_code(group.error_code) {
-            CoordinatorOutcome::Success if group.group_state.as_str() == STABLE => {
-                let given =
+        match GroupResponseStatus::from_code(group.error_code) {
+            GroupResponseStatus::Success if group.group_state.as_str() == STABLE => {
+                let assigned =
                     group.members.iter().filter_map(|member| decode_assignment(member.member_assignment.clone()));
-                let given: BTreeSet<(String, i32)> = given.flatten().collect();
+                let assigned: BTreeSet<(String, i32)> = assigned.flatten().collect();
                 let mut partitions = BTreeMap::new();
-                for (topic, _) in given {
+                for (topic, _) in assigned {
                     *partitions.entry(topic).or_insert(0) += 1;
                 }
                 watched.partitions = Some(partitions);
             }
-            CoordinatorOutcome::NotCoordinator => self.mark_coordinator_unknown(now_ms),
-            CoordinatorOutcome::Fatal(_) => {
+            GroupResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            GroupResponseStatus::Fatal(_) => {
                 self.classic.rejoin_reason = "the leader came back and may not know what the others have";
                 self.rejoin(now_ms);
             }
@@ -423,7 +431,7 @@ impl GroupMember {
     }
 
     pub(super) fn on_watched_metadata(&mut self, now_ms: u64, generation: i32, response: Option<Response>) {
-        if generation != self.generation || self.classic.phase != ClassicPhase::Stable {
+        if generation != self.generation || self.classic.phase != ClassicMemberPhase::Stable {
             return;
         }
         let Some(mut watched) = self.classic.watched.take() else { return };

@@ -3,7 +3,7 @@
 //! Invariant: an error code has the same meaning for every request. The code that handles the response decides what
 //! follows.
 
-use super::{GroupMember, PendingRequest, RETRY_BACKOFF_MS};
+use super::{GroupMember, MemberRequestKind, RETRY_BACKOFF_MS};
 use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -13,7 +13,7 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// The meaning of a coordinator's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum CoordinatorOutcome {
+pub(super) enum GroupResponseStatus {
     /// It is done.
     Success,
     /// The coordinator is not ready: retry the request.
@@ -32,21 +32,21 @@ pub(super) enum CoordinatorOutcome {
     Fatal(ErrorCode),
 }
 
-impl CoordinatorOutcome {
-    pub(super) fn from_code(code: i16) -> CoordinatorOutcome {
+impl GroupResponseStatus {
+    pub(super) fn from_code(code: i16) -> GroupResponseStatus {
         match ErrorCode::from_code(code) {
-            ErrorCode::None => CoordinatorOutcome::Success,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => CoordinatorOutcome::Retry,
-            ErrorCode::StaleMemberEpoch => CoordinatorOutcome::StaleEpoch,
+            ErrorCode::None => GroupResponseStatus::Success,
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => GroupResponseStatus::Retry,
+            ErrorCode::StaleMemberEpoch => GroupResponseStatus::StaleEpoch,
             ErrorCode::NotCoordinator
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::RequestTimedOut
-            | ErrorCode::NetworkException => CoordinatorOutcome::NotCoordinator,
-            ErrorCode::RebalanceInProgress => CoordinatorOutcome::Rejoin,
-            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => CoordinatorOutcome::Fenced,
+            | ErrorCode::NetworkException => GroupResponseStatus::NotCoordinator,
+            ErrorCode::RebalanceInProgress => GroupResponseStatus::Rejoin,
+            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => GroupResponseStatus::Fenced,
             // A former coordinator with old metadata returns this for a group that was created elsewhere.
-            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => CoordinatorOutcome::UnknownMember,
-            error => CoordinatorOutcome::Fatal(error),
+            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => GroupResponseStatus::UnknownMember,
+            error => GroupResponseStatus::Fatal(error),
         }
     }
 }
@@ -57,7 +57,7 @@ impl GroupMember {
         if self.coordinator.is_some() {
             return true;
         }
-        if !self.has_in_flight(|pending| *pending == PendingRequest::Coordinator) {
+        if !self.has_in_flight(|pending| *pending == MemberRequestKind::Coordinator) {
             if now_ms < self.not_before_ms {
                 output.wake_at(self.not_before_ms);
             } else {
@@ -67,7 +67,7 @@ impl GroupMember {
                     output,
                     RequestTarget::Any,
                     Request::FindCoordinator(request),
-                    PendingRequest::Coordinator,
+                    MemberRequestKind::Coordinator,
                 );
             }
         }
@@ -78,15 +78,15 @@ impl GroupMember {
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         let Some(Response::FindCoordinator(FindCoordinatorResponse { coordinators, .. })) = response else { return };
         let Some(found) = coordinators.into_iter().next() else { return };
-        match CoordinatorOutcome::from_code(found.error_code) {
-            CoordinatorOutcome::Success => {
+        match GroupResponseStatus::from_code(found.error_code) {
+            GroupResponseStatus::Success => {
                 let broker = BrokerId(found.node_id.0);
                 let port = u16::try_from(found.port).unwrap_or(0);
                 self.addresses.push((broker, found.host.to_string(), port));
                 self.coordinator = Some(broker);
                 self.not_before_ms = now_ms;
             }
-            CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
             _ => {}
         }
     }
@@ -98,25 +98,25 @@ impl GroupMember {
     }
 
     /// Handles the meaning of any response of the coordinator. True if it is a success.
-    pub(super) fn handle_outcome(&mut self, now_ms: u64, outcome: CoordinatorOutcome) -> bool {
+    pub(super) fn handle_outcome(&mut self, now_ms: u64, outcome: GroupResponseStatus) -> bool {
         match outcome {
-            CoordinatorOutcome::Success => return true,
-            CoordinatorOutcome::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            CoordinatorOutcome::StaleEpoch => self.reconciling.mark_stale(),
-            CoordinatorOutcome::NotCoordinator => self.mark_coordinator_unknown(now_ms),
-            CoordinatorOutcome::Fenced | CoordinatorOutcome::UnknownMember if self.uses_consumer_protocol() => {
+            GroupResponseStatus::Success => return true,
+            GroupResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            GroupResponseStatus::StaleEpoch => self.reconciling.mark_stale(),
+            GroupResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            GroupResponseStatus::Fenced | GroupResponseStatus::UnknownMember if self.uses_consumer_protocol() => {
                 self.reset_membership(now_ms)
             }
-            CoordinatorOutcome::Rejoin if self.uses_consumer_protocol() => {
+            GroupResponseStatus::Rejoin if self.uses_consumer_protocol() => {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS
             }
-            CoordinatorOutcome::Rejoin => self.rejoin(now_ms),
-            CoordinatorOutcome::Fenced => self.rejoin_as_new(now_ms),
-            CoordinatorOutcome::UnknownMember => {
+            GroupResponseStatus::Rejoin => self.rejoin(now_ms),
+            GroupResponseStatus::Fenced => self.rejoin_as_new(now_ms),
+            GroupResponseStatus::UnknownMember => {
                 self.member_id.clear();
                 self.rejoin_as_new(now_ms);
             }
-            CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
         }
         false
     }

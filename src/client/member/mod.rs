@@ -19,8 +19,8 @@ mod tests;
 
 use crate::metadata::TopicPartition;
 use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
-use assignor::Assignor;
-use classic::ClassicState;
+use assignor::PartitionAssignor;
+use classic::ClassicMemberState;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use reconcile::ReconciliationState;
@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The group protocol (`group.protocol`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MemberProtocol {
+pub enum GroupProtocolChoice {
     /// The group's leader computes the assignment, and all members join again for another one.
     Classic,
     /// The coordinator decides, and each member moves there by itself (KIP-848).
@@ -44,11 +44,11 @@ pub struct MemberOptions {
     pub group: String,
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
-    pub protocol: MemberProtocol,
+    pub protocol: GroupProtocolChoice,
     /// `group.instance.id`: a static member, which keeps its partitions if it returns within the session timeout.
-    pub instance: Option<String>,
+    pub instance_id: Option<String>,
     /// `partition.assignment.strategy`, the best first, in the classic protocol. Rebalances are cooperative only if all of these are.
-    pub assignors: Vec<Assignor>,
+    pub assignors: Vec<PartitionAssignor>,
     /// After this time without a heartbeat the coordinator removes the member, in milliseconds (`session.timeout.ms`);
     /// in the protocol of KIP-848 the coordinator decides it.
     pub session_timeout_ms: u32,
@@ -69,9 +69,13 @@ impl MemberOptions {
         MemberOptions {
             group: group.to_owned(),
             topics: topics.to_vec(),
-            protocol: MemberProtocol::Classic,
-            instance: None,
-            assignors: vec![Assignor::Range, Assignor::RoundRobin, Assignor::CooperativeSticky],
+            protocol: GroupProtocolChoice::Classic,
+            instance_id: None,
+            assignors: vec![
+                PartitionAssignor::Range,
+                PartitionAssignor::RoundRobin,
+                PartitionAssignor::CooperativeSticky,
+            ],
             session_timeout_ms: 45_000,
             heartbeat_interval_ms: 3_000,
             rebalance_timeout_ms: 300_000,
@@ -95,7 +99,7 @@ pub struct OffsetAndEpoch {
 
 /// The events of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MemberEvent {
+pub enum MembershipEvent {
     /// It is in a generation of the group; how many partitions it has in it.
     Joined {
         /// The generation; in the protocol of KIP-848 the member's epoch.
@@ -112,23 +116,23 @@ pub enum MemberEvent {
     Warning(String),
 }
 
-impl std::fmt::Display for MemberEvent {
+impl std::fmt::Display for MembershipEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            MemberEvent::Joined { generation, partitions } => {
+            MembershipEvent::Joined { generation, partitions } => {
                 write!(f, "joins generation {generation} with {partitions} partitions")
             }
-            MemberEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
-            MemberEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
-            MemberEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
-            MemberEvent::Warning(reason) => f.write_str(reason),
+            MembershipEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
+            MembershipEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
+            MembershipEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
+            MembershipEvent::Warning(reason) => f.write_str(reason),
         }
     }
 }
 
 /// The purpose of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum PendingRequest {
+enum MemberRequestKind {
     Coordinator,
     Join,
     /// The leader reads the topics to assign their partitions.
@@ -165,9 +169,9 @@ enum PendingRequest {
 
 /// The progress of a member that leaves its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LeaveState {
+enum GroupLeaveState {
     Staying,
-    /// Since the moment in milliseconds until which it may try.
+    /// It is leaving, with the deadline in milliseconds.
     Until(u64),
     /// It has left, or cannot be a member.
     Left,
@@ -177,12 +181,12 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     options: MemberOptions,
-    calls: InFlightRequests<PendingRequest>,
+    calls: InFlightRequests<MemberRequestKind>,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
-    classic: ClassicState,
+    classic: ClassicMemberState,
     reconciling: ReconciliationState,
     /// Empty until the coordinator gave one.
     member_id: String,
@@ -199,9 +203,9 @@ pub struct GroupMember {
     fetched_offsets: BTreeMap<TopicPartition, i64>,
     commit_at_ms: u64,
     is_commit_requested: bool,
-    leaving: LeaveState,
+    leaving: GroupLeaveState,
     failure: Option<ConsumerError>,
-    events: Vec<MemberEvent>,
+    events: Vec<MembershipEvent>,
 }
 
 /// Wait before a repetition, in milliseconds (`retry.backoff.ms`).
@@ -213,8 +217,8 @@ impl GroupMember {
     /// A member that is in no group yet.
     pub fn new(options: MemberOptions) -> GroupMember {
         let member_id = match &options.protocol {
-            MemberProtocol::Classic => String::new(),
-            MemberProtocol::Consumer { member_id } => member_id.clone(),
+            GroupProtocolChoice::Classic => String::new(),
+            GroupProtocolChoice::Consumer { member_id } => member_id.clone(),
         };
         GroupMember {
             options,
@@ -222,7 +226,7 @@ impl GroupMember {
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
-            classic: ClassicState::default(),
+            classic: ClassicMemberState::default(),
             reconciling: ReconciliationState::default(),
             member_id,
             generation: -1,
@@ -234,14 +238,14 @@ impl GroupMember {
             fetched_offsets: BTreeMap::new(),
             commit_at_ms: 0,
             is_commit_requested: false,
-            leaving: LeaveState::Staying,
+            leaving: GroupLeaveState::Staying,
             failure: None,
             events: Vec::new(),
         }
     }
 
     /// The events since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<MemberEvent> {
+    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -257,7 +261,7 @@ impl GroupMember {
 
     /// Its `group.instance.id`, if it is a static member.
     pub fn instance_id(&self) -> Option<&str> {
-        self.options.instance.as_deref()
+        self.options.instance_id.as_deref()
     }
 
     /// The generation it is in, or its epoch in the protocol of KIP-848; −1 outside of any.
@@ -300,20 +304,20 @@ impl GroupMember {
 
     /// Whether all processed offsets are committed.
     pub fn is_committed(&self) -> bool {
-        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, PendingRequest::Commit { .. }))
+        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, MemberRequestKind::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
     /// It has ended when [`GroupMember::has_left`] is true, after `within_ms` milliseconds at most.
     pub fn leave(&mut self, now_ms: u64, within_ms: u64) {
-        if self.leaving == LeaveState::Staying {
-            self.leaving = LeaveState::Until(now_ms + within_ms);
+        if self.leaving == GroupLeaveState::Staying {
+            self.leaving = GroupLeaveState::Until(now_ms + within_ms);
         }
     }
 
     /// Whether it has ended: it has left, or [`failure`](GroupMember::failure) has the reason why it cannot be a member.
     pub fn has_left(&self) -> bool {
-        self.leaving == LeaveState::Left
+        self.leaving == GroupLeaveState::Left
     }
 
     /// Why it cannot be a member.
@@ -321,29 +325,29 @@ impl GroupMember {
         self.failure.as_ref()
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: MemberRequestKind) {
         let timeout_ms = match pending {
-            PendingRequest::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
-            PendingRequest::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
+            MemberRequestKind::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
+            MemberRequestKind::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
             _ => TIMEOUT_MS,
         };
         self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
-    fn has_in_flight(&self, about: impl Fn(&PendingRequest) -> bool) -> bool {
-        self.calls.any(about)
+    fn has_in_flight(&self, predicate: impl Fn(&MemberRequestKind) -> bool) -> bool {
+        self.calls.any(predicate)
     }
 
     /// It cannot be a member, and why.
     fn fail(&mut self, error: ConsumerError) {
         self.lose_partitions();
         self.failure = Some(error);
-        self.leaving = LeaveState::Left;
+        self.leaving = GroupLeaveState::Left;
     }
 
     /// Whether it uses the protocol of KIP-848.
     fn uses_consumer_protocol(&self) -> bool {
-        matches!(self.options.protocol, MemberProtocol::Consumer { .. })
+        matches!(self.options.protocol, GroupProtocolChoice::Consumer { .. })
     }
 
     /// Whether the coordinator accepts its commits and heartbeats.
@@ -356,8 +360,8 @@ impl GroupMember {
     }
 
     /// Whether it still commits processed records before it continues.
-    fn is_releasing(&self) -> bool {
-        if self.uses_consumer_protocol() { self.reconciling.is_releasing() } else { self.is_leaving_generation() }
+    fn is_revoking(&self) -> bool {
+        if self.uses_consumer_protocol() { self.reconciling.is_revoking() } else { self.is_leaving_generation() }
     }
 
     /// Forgets the revoked partitions.
@@ -369,7 +373,7 @@ impl GroupMember {
     }
 
     /// The latest time for the commit of processed offsets, in milliseconds.
-    fn release_until_ms(&self, now_ms: u64) -> u64 {
+    fn revocation_deadline_ms(&self, now_ms: u64) -> u64 {
         now_ms + u64::from(self.options.rebalance_timeout_ms / 2)
     }
 
@@ -381,7 +385,7 @@ impl GroupMember {
         self.owned.retain(|owned| !partitions.contains(owned));
         self.awaiting_offsets.retain(|awaiting_offsets| !partitions.contains(awaiting_offsets));
         self.revoking.extend(partitions.iter().cloned());
-        self.events.push(MemberEvent::Revoked(partitions));
+        self.events.push(MembershipEvent::Revoked(partitions));
     }
 
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
@@ -404,32 +408,37 @@ impl GroupMember {
         self.processed.clear();
         self.committed.clear();
         if !lost.is_empty() {
-            self.events.push(MemberEvent::Lost(lost));
+            self.events.push(MembershipEvent::Lost(lost));
         }
     }
 
     fn leave_group(&mut self, now_ms: u64, until_ms: u64, output: &mut Output) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
-        let is_late = now_ms >= until_ms;
-        if self.is_in_generation() && commits && !self.is_committed() && !is_late {
+        let is_past_deadline = now_ms >= until_ms;
+        if self.is_in_generation() && commits && !self.is_committed() && !is_past_deadline {
             output.wake_at(until_ms);
             return self.commit_processed(now_ms, output);
         }
         let is_known = if self.uses_consumer_protocol() {
             self.generation >= 0
         } else {
-            !self.member_id.is_empty() && self.options.instance.is_none()
+            !self.member_id.is_empty() && self.options.instance_id.is_none()
         };
         match self.coordinator {
-            Some(coordinator) if is_known && !is_late => {
+            Some(coordinator) if is_known && !is_past_deadline => {
                 output.wake_at(until_ms);
-                if !self.has_in_flight(|pending| *pending == PendingRequest::Leave) {
+                if !self.has_in_flight(|pending| *pending == MemberRequestKind::Leave) {
                     let request = if self.uses_consumer_protocol() {
                         self.leave_heartbeat_request()
                     } else {
                         self.leave_request()
                     };
-                    self.send_request(output, RequestTarget::Coordinator(coordinator), request, PendingRequest::Leave);
+                    self.send_request(
+                        output,
+                        RequestTarget::Coordinator(coordinator),
+                        request,
+                        MemberRequestKind::Leave,
+                    );
                 }
             }
             _ => self.finish_leave(),
@@ -437,11 +446,11 @@ impl GroupMember {
     }
 
     fn finish_leave(&mut self) {
-        self.leaving = LeaveState::Left;
+        self.leaving = GroupLeaveState::Left;
         let mut owned = std::mem::take(&mut self.owned);
         owned.append(&mut self.revoking);
         if !owned.is_empty() {
-            self.events.push(MemberEvent::Revoked(owned));
+            self.events.push(MembershipEvent::Revoked(owned));
         }
     }
 }
@@ -450,13 +459,13 @@ impl Client for GroupMember {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
         match self.leaving {
-            LeaveState::Left => return output,
-            LeaveState::Until(until_ms) => {
+            GroupLeaveState::Left => return output,
+            GroupLeaveState::Until(until_ms) => {
                 self.find_coordinator(now_ms, &mut output);
                 self.leave_group(now_ms, until_ms, &mut output);
                 return output;
             }
-            LeaveState::Staying => {}
+            GroupLeaveState::Staying => {}
         }
         if self.find_coordinator(now_ms, &mut output) {
             if self.uses_consumer_protocol() {
@@ -481,33 +490,33 @@ impl Client for GroupMember {
         };
         let is_for_any_broker = matches!(
             pending,
-            PendingRequest::Coordinator
-                | PendingRequest::Topics
-                | PendingRequest::Watch { .. }
-                | PendingRequest::TopicNames
+            MemberRequestKind::Coordinator
+                | MemberRequestKind::Topics
+                | MemberRequestKind::Watch { .. }
+                | MemberRequestKind::TopicNames
         );
         if response.is_none() && !is_for_any_broker {
             self.mark_coordinator_unknown(now_ms);
         }
         match pending {
-            PendingRequest::Coordinator => self.on_find_coordinator(now_ms, response),
-            PendingRequest::Join => self.on_join_response(now_ms, response),
-            PendingRequest::Topics => self.on_topic_metadata(now_ms, response),
-            PendingRequest::Sync => self.on_sync_response(now_ms, response),
-            PendingRequest::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
-            PendingRequest::ConsumerHeartbeat { epoch, owned } => {
+            MemberRequestKind::Coordinator => self.on_find_coordinator(now_ms, response),
+            MemberRequestKind::Join => self.on_join_response(now_ms, response),
+            MemberRequestKind::Topics => self.on_topic_metadata(now_ms, response),
+            MemberRequestKind::Sync => self.on_sync_response(now_ms, response),
+            MemberRequestKind::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
+            MemberRequestKind::ConsumerHeartbeat { epoch, owned } => {
                 self.on_consumer_heartbeat(now_ms, epoch, owned, response)
             }
-            PendingRequest::TopicNames => self.on_topic_names(now_ms, response),
-            PendingRequest::OffsetFetch { generation, partitions } => {
+            MemberRequestKind::TopicNames => self.on_topic_names(now_ms, response),
+            MemberRequestKind::OffsetFetch { generation, partitions } => {
                 self.on_offset_fetch_response(now_ms, generation, &partitions, response)
             }
-            PendingRequest::Commit { generation, positions } => {
+            MemberRequestKind::Commit { generation, positions } => {
                 self.on_commit_response(now_ms, generation, positions, response)
             }
-            PendingRequest::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
-            PendingRequest::DescribeGroup { generation } => self.on_group_described(now_ms, generation, response),
-            PendingRequest::Leave => self.finish_leave(),
+            MemberRequestKind::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
+            MemberRequestKind::DescribeGroup { generation } => self.on_group_described(now_ms, generation, response),
+            MemberRequestKind::Leave => self.finish_leave(),
         }
     }
 }

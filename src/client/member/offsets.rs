@@ -5,8 +5,8 @@
 //!
 //! Not here: the metadata of commits.
 
-use super::coordinator::CoordinatorOutcome;
-use super::{GroupMember, MemberEvent, OffsetAndEpoch, PendingRequest, RETRY_BACKOFF_MS};
+use super::coordinator::GroupResponseStatus;
+use super::{GroupMember, MemberRequestKind, MembershipEvent, OffsetAndEpoch, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, topic_name};
 use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -28,7 +28,7 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if self.has_in_flight(|pending| matches!(pending, PendingRequest::OffsetFetch { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::OffsetFetch { .. })) {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -47,7 +47,7 @@ impl GroupMember {
             .with_topics(Some(topics.into_iter().map(topic).collect()));
         let request = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
         let pending =
-            PendingRequest::OffsetFetch { generation: self.generation, partitions: self.awaiting_offsets.clone() };
+            MemberRequestKind::OffsetFetch { generation: self.generation, partitions: self.awaiting_offsets.clone() };
         self.send_request(output, RequestTarget::Coordinator(coordinator), Request::OffsetFetch(request), pending);
     }
 
@@ -61,7 +61,7 @@ impl GroupMember {
         let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
         let Some(group) = groups.into_iter().next() else { return };
         if generation != self.generation
-            || !self.handle_outcome(now_ms, CoordinatorOutcome::from_code(group.error_code))
+            || !self.handle_outcome(now_ms, GroupResponseStatus::from_code(group.error_code))
         {
             return;
         }
@@ -72,8 +72,8 @@ impl GroupMember {
                 if !requested.contains(&partition) || !self.awaiting_offsets.contains(&partition) {
                     continue;
                 }
-                match CoordinatorOutcome::from_code(part.error_code) {
-                    CoordinatorOutcome::Success => {
+                match GroupResponseStatus::from_code(part.error_code) {
+                    GroupResponseStatus::Success => {
                         let position =
                             OffsetAndEpoch { offset: part.committed_offset, leader_epoch: part.committed_leader_epoch };
                         let known = (position.offset >= 0).then_some(position);
@@ -87,13 +87,13 @@ impl GroupMember {
                         let start = own.copied().or(known);
                         positions.insert(partition, start);
                     }
-                    CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
+                    GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }
             }
         }
         if !positions.is_empty() {
-            self.events.push(MemberEvent::Assigned(positions));
+            self.events.push(MembershipEvent::Assigned(positions));
         }
     }
 
@@ -134,7 +134,7 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if self.has_in_flight(|pending| matches!(pending, PendingRequest::Commit { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::Commit { .. })) {
             return;
         }
         self.commit_at_ms = self.next_commit_ms(now_ms);
@@ -150,7 +150,7 @@ impl GroupMember {
             return;
         }
         let request = self.commit_request(&positions);
-        let pending = PendingRequest::Commit { generation: self.generation, positions };
+        let pending = MemberRequestKind::Commit { generation: self.generation, positions };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
@@ -172,7 +172,7 @@ impl GroupMember {
                 .with_group_id(self.group_id())
                 .with_generation_id_or_member_epoch(self.generation)
                 .with_member_id(text(&self.member_id))
-                .with_group_instance_id(self.instance())
+                .with_group_instance_id(self.wire_instance_id())
                 .with_topics(topics.into_iter().map(topic).collect()),
         )
     }
@@ -188,21 +188,21 @@ impl GroupMember {
             return;
         }
         let Some(Response::OffsetCommit(response)) = response else { return };
-        let mut worst = CoordinatorOutcome::Success;
+        let mut worst = GroupResponseStatus::Success;
         for topic in &response.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
                 let error = ErrorCode::from_code(part.error_code);
-                match CoordinatorOutcome::from_code(part.error_code) {
-                    CoordinatorOutcome::Fatal(ErrorCode::FencedInstanceId) => {
-                        worst = CoordinatorOutcome::from_code(part.error_code)
+                match GroupResponseStatus::from_code(part.error_code) {
+                    GroupResponseStatus::Fatal(ErrorCode::FencedInstanceId) => {
+                        worst = GroupResponseStatus::from_code(part.error_code)
                     }
                     // An error of the partition, not of the member: the topic was deleted, for example.
-                    CoordinatorOutcome::Fatal(_) => {
-                        self.events.push(MemberEvent::Warning(format!("{partition} is not committed: {error}")));
+                    GroupResponseStatus::Fatal(_) => {
+                        self.events.push(MembershipEvent::Warning(format!("{partition} is not committed: {error}")));
                         self.processed.remove(&partition);
                     }
-                    CoordinatorOutcome::Success => {
+                    GroupResponseStatus::Success => {
                         if let Some(position) = positions.get(&partition) {
                             self.committed.insert(partition, *position);
                         }
@@ -211,9 +211,9 @@ impl GroupMember {
                 }
             }
         }
-        let is_refused = worst == CoordinatorOutcome::Rejoin;
+        let is_refused = worst == GroupResponseStatus::Rejoin;
         self.handle_outcome(now_ms, worst);
-        if is_refused && self.is_releasing() && !self.uses_consumer_protocol() {
+        if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {
             // The other members have already rejoined: records since the last commit are read again.
             self.finish_revocation();
         }

@@ -7,8 +7,8 @@
 //!
 //! Not here: regular expressions, client-side assignors, racks.
 
-use super::coordinator::CoordinatorOutcome;
-use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
+use super::coordinator::GroupResponseStatus;
+use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::{ConsumerError, ConsumerErrorKind, Output, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
@@ -38,7 +38,7 @@ pub(super) struct ReconciliationState {
     /// Its epoch is outdated, so it sends no other requests until it has the new one.
     is_stale: bool,
     /// The epoch of the last report.
-    announced: i32,
+    reported_epoch: i32,
     /// The heartbeat interval from the coordinator.
     interval_ms: Option<u64>,
     /// It commits before it gives up partitions, until a time in milliseconds at most.
@@ -46,7 +46,7 @@ pub(super) struct ReconciliationState {
 }
 
 impl ReconciliationState {
-    pub(super) fn is_releasing(&self) -> bool {
+    pub(super) fn is_revoking(&self) -> bool {
         self.release_until_ms.is_some()
     }
 
@@ -73,47 +73,47 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if !self.reconciling.is_releasing() {
-            self.move_to_target(now_ms, output);
+        if !self.reconciling.is_revoking() {
+            self.apply_target_assignment(now_ms, output);
             // The offsets of partitions to revoke may already be committed.
             if let Some(until_ms) = self.reconciling.release_until_ms
                 && self.commit_before_revocation(now_ms, until_ms, output)
             {
                 self.reconciling.release_until_ms = None;
                 self.clear_revoked();
-                self.move_to_target(now_ms, output);
+                self.apply_target_assignment(now_ms, output);
             }
         }
         self.send_heartbeat(now_ms, output);
     }
 
-    fn move_to_target(&mut self, now_ms: u64, output: &mut Output) {
+    fn apply_target_assignment(&mut self, now_ms: u64, output: &mut Output) {
         let Some(target) = &self.reconciling.target else { return };
-        let mut given = BTreeSet::new();
+        let mut assigned = BTreeSet::new();
         for (id, numbers) in target {
-            let Some(name) = self.reconciling.topics.name_of(*id) else {
-                if !self.has_in_flight(|pending| *pending == PendingRequest::TopicNames) {
-                    let request = MetadataCache::request(Some(&self.options.topics), false);
-                    self.send_request(output, RequestTarget::Any, request, PendingRequest::TopicNames);
+            let Some(name) = self.reconciling.topics.topic_name_by_id(*id) else {
+                if !self.has_in_flight(|pending| *pending == MemberRequestKind::TopicNames) {
+                    let request = MetadataCache::build_request(Some(&self.options.topics), false);
+                    self.send_request(output, RequestTarget::Any, request, MemberRequestKind::TopicNames);
                 }
                 return;
             };
-            given.extend(numbers.iter().map(|number| TopicPartition::new(name, *number)));
+            assigned.extend(numbers.iter().map(|number| TopicPartition::new(name, *number)));
         }
-        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&given).cloned().collect();
+        let revoked: BTreeSet<TopicPartition> = self.owned.difference(&assigned).cloned().collect();
         if !revoked.is_empty() {
             self.revoke(revoked);
-            self.reconciling.release_until_ms = Some(self.release_until_ms(now_ms));
+            self.reconciling.release_until_ms = Some(self.revocation_deadline_ms(now_ms));
             return;
         }
-        let added: Vec<TopicPartition> = given.difference(&self.owned).cloned().collect();
+        let added: Vec<TopicPartition> = assigned.difference(&self.owned).cloned().collect();
         self.awaiting_offsets.extend(added);
         self.reconciling.target = None;
-        if self.reconciling.announced != self.generation {
-            self.reconciling.announced = self.generation;
-            self.events.push(MemberEvent::Joined { generation: self.generation, partitions: given.len() });
+        if self.reconciling.reported_epoch != self.generation {
+            self.reconciling.reported_epoch = self.generation;
+            self.events.push(MembershipEvent::Joined { generation: self.generation, partitions: assigned.len() });
         }
-        self.owned = given;
+        self.owned = assigned;
     }
 
     pub(super) fn on_topic_names(&mut self, now_ms: u64, response: Option<Response>) {
@@ -125,10 +125,10 @@ impl GroupMember {
     }
 
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
-        if self.has_in_flight(|pending| matches!(pending, PendingRequest::ConsumerHeartbeat { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::ConsumerHeartbeat { .. })) {
             return;
         }
-        let has_moved = !self.reconciling.is_releasing() && self.reconciling.reported.as_ref() != Some(&self.owned);
+        let has_moved = !self.reconciling.is_revoking() && self.reconciling.reported.as_ref() != Some(&self.owned);
         if self.generation >= 0 && !has_moved && now_ms < self.reconciling.heartbeat_at_ms {
             return output.wake_at(self.reconciling.heartbeat_at_ms);
         }
@@ -141,7 +141,7 @@ impl GroupMember {
         }
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
         let request = self.heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
-        let pending = PendingRequest::ConsumerHeartbeat { epoch: self.generation, owned };
+        let pending = MemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
@@ -155,7 +155,7 @@ impl GroupMember {
             .with_group_id(self.group_id())
             .with_member_id(text(&self.member_id))
             .with_member_epoch(epoch)
-            .with_instance_id(self.instance())
+            .with_instance_id(self.wire_instance_id())
             .with_rebalance_timeout_ms(-1)
             .with_topic_partitions(None);
         if is_full {
@@ -168,7 +168,7 @@ impl GroupMember {
             let mut topics: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
             for partition in owned {
                 // A topic that was deleted has no id; the coordinator knows that.
-                let Some(id) = self.reconciling.topics.id_of(&partition.topic) else { continue };
+                let Some(id) = self.reconciling.topics.topic_id(&partition.topic) else { continue };
                 topics.entry(id).or_default().push(partition.partition);
             }
             let topic = |(id, partitions)| TopicPartitions::default().with_topic_id(id).with_partitions(partitions);
@@ -191,20 +191,20 @@ impl GroupMember {
             self.reconciling.reported = None;
             return;
         };
-        self.reconciling.heartbeat_at_ms = now_ms + self.interval_ms();
-        let outcome = match CoordinatorOutcome::from_code(response.error_code) {
+        self.reconciling.heartbeat_at_ms = now_ms + self.heartbeat_interval_ms();
+        let outcome = match GroupResponseStatus::from_code(response.error_code) {
             // The group exists by now, but accepts no member with this protocol.
-            CoordinatorOutcome::UnknownMember if epoch < 0 => {
-                CoordinatorOutcome::Fatal(ErrorCode::from_code(response.error_code))
+            GroupResponseStatus::UnknownMember if epoch < 0 => {
+                GroupResponseStatus::Fatal(ErrorCode::from_code(response.error_code))
             }
             outcome => outcome,
         };
-        if let CoordinatorOutcome::Fatal(error) = outcome {
+        if let GroupResponseStatus::Fatal(error) = outcome {
             let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
             let message = format!("{}: {}{message}", self.options.group, describe_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
-        if outcome != CoordinatorOutcome::Success {
+        if outcome != GroupResponseStatus::Success {
             self.reconciling.reported = None;
         }
         if !self.handle_outcome(now_ms, outcome) {
@@ -217,7 +217,7 @@ impl GroupMember {
         self.reconciling.is_stale = false;
         self.reconciling.interval_ms =
             u64::try_from(response.heartbeat_interval_ms).ok().filter(|interval| *interval > 0);
-        self.reconciling.heartbeat_at_ms = now_ms + self.interval_ms();
+        self.reconciling.heartbeat_at_ms = now_ms + self.heartbeat_interval_ms();
         if owned.is_some() {
             self.reconciling.reported = owned;
         }
@@ -227,7 +227,7 @@ impl GroupMember {
         }
     }
 
-    fn interval_ms(&self) -> u64 {
+    fn heartbeat_interval_ms(&self) -> u64 {
         self.reconciling.interval_ms.unwrap_or(u64::from(self.options.heartbeat_interval_ms))
     }
 
@@ -242,7 +242,7 @@ impl GroupMember {
     }
 
     pub(super) fn leave_heartbeat_request(&self) -> Request {
-        let epoch = if self.options.instance.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
+        let epoch = if self.options.instance_id.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
         self.heartbeat_request(epoch, false, None)
     }
 }

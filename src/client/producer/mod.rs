@@ -8,7 +8,7 @@
 mod out_of_order;
 
 use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
-use crate::throttle::BrokerThrottles;
+use crate::throttle::ThrottleDeadlines;
 use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -132,13 +132,13 @@ struct SealedBatch {
 
 /// A partition's records, in order.
 #[derive(Debug, Clone, Default)]
-struct PartitionQueue {
+struct PartitionSendQueue {
     open: VecDeque<(u64, ProducerRecord, u64)>,
     sealed: Option<SealedBatch>,
     in_flight: bool,
     not_before_ms: u64,
     /// The leader has refused the sealed batch as out of order.
-    out_of_order: Option<out_of_order::OutOfOrderState>,
+    out_of_order: Option<out_of_order::OutOfOrderRetry>,
     /// The records before the sealed batch are lost (after an unclean election): it has to start a new sequence.
     is_sequence_lost: bool,
     /// The last error of the sealed batch.
@@ -150,7 +150,7 @@ struct PartitionQueue {
     batch_bytes_max: Option<usize>,
 }
 
-impl PartitionQueue {
+impl PartitionSendQueue {
     /// Splits the sealed batch into smaller ones (`ProducerBatch.split`). False if that is not possible.
     fn split_batch(&mut self, partition: &TopicPartition) -> bool {
         let divisible = self.sealed.as_ref().filter(|sealed| sealed.records.len() > 1);
@@ -173,8 +173,8 @@ impl PartitionQueue {
         true
     }
 
-    /// The batch that is sealed becomes the first of a producer's next epoch.
-    fn renumber(&mut self, producer: Option<(i64, i16)>) {
+    /// Rewrites the sealed batch as the first one of the producer's next epoch.
+    fn reset_sequence(&mut self, producer: Option<(i64, i16)>) {
         let (Some(sealed), Some((producer_id, producer_epoch))) = (&mut self.sealed, producer) else { return };
         let header = BatchHeader { producer_id, producer_epoch, base_sequence: 0, ..sealed.batch.header };
         sealed.batch = Batch::from_parts(header, sealed.batch.body().clone());
@@ -183,7 +183,7 @@ impl PartitionQueue {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum PendingRequest {
+enum ProducerRequestKind {
     Metadata,
     /// The leader according to one broker.
     LeaderCheck(BrokerId),
@@ -197,14 +197,14 @@ pub struct Producer {
     options: ProducerOptions,
     metadata: MetadataCache,
     topics: Vec<String>,
-    queues: BTreeMap<TopicPartition, PartitionQueue>,
+    queues: BTreeMap<TopicPartition, PartitionSendQueue>,
     unrouted: VecDeque<(u64, ProducerRecord, u64)>,
-    calls: InFlightRequests<PendingRequest>,
+    calls: InFlightRequests<ProducerRequestKind>,
     last_record: u64,
     round_robin: i32,
     producer: Option<(i64, i16)>,
     /// Why it has no id.
-    id_error: Option<ErrorCode>,
+    init_error: Option<ErrorCode>,
     needs_metadata: bool,
     /// The earliest time for the next metadata request: without a leader every response arrives at once.
     metadata_not_before_ms: u64,
@@ -215,8 +215,8 @@ pub struct Producer {
     needs_leader_check: bool,
     /// The known brokers.
     brokers: Vec<BrokerId>,
-    busy: Vec<BrokerId>,
-    throttled: BrokerThrottles,
+    busy_brokers: Vec<BrokerId>,
+    throttled: ThrottleDeadlines,
     deliveries: Vec<DeliveryReport>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
@@ -234,15 +234,15 @@ impl Producer {
             last_record: 0,
             round_robin: 0,
             producer: None,
-            id_error: None,
+            init_error: None,
             needs_metadata: false,
             metadata_not_before_ms: 0,
             metadata_until_ms: u64::MAX,
             not_before_ms: 0,
             needs_leader_check: false,
             brokers: Vec::new(),
-            busy: Vec::new(),
-            throttled: BrokerThrottles::default(),
+            busy_brokers: Vec::new(),
+            throttled: ThrottleDeadlines::default(),
             deliveries: Vec::new(),
             addresses: Vec::new(),
         }
@@ -259,20 +259,20 @@ impl Producer {
         self.last_record
     }
 
-    /// How the records ended that have ended since the last time.
+    /// The delivery reports since the last call.
     pub fn take_deliveries(&mut self) -> Vec<DeliveryReport> {
         std::mem::take(&mut self.deliveries)
     }
 
     /// The last error of the first batch that waits for a retry, or of the request for a producer id.
     pub fn last_error(&self) -> Option<ErrorCode> {
-        self.queues.values().find_map(|queue| queue.last_error).or(self.id_error)
+        self.queues.values().find_map(|queue| queue.last_error).or(self.init_error)
     }
 
     /// It got no producer id. If the error is permanent, no waiting record can be written.
     fn on_producer_id_error(&mut self, now_ms: u64, error: ErrorCode) {
         self.not_before_ms = now_ms + self.options.retry_backoff_ms;
-        self.id_error = Some(error);
+        self.init_error = Some(error);
         if !is_fatal_init_error(error) {
             return;
         }
@@ -291,8 +291,9 @@ impl Producer {
 
     /// Records without a result.
     pub fn pending_count(&self) -> usize {
-        let queued =
-            |queue: &PartitionQueue| queue.open.len() + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len());
+        let queued = |queue: &PartitionSendQueue| {
+            queue.open.len() + queue.sealed.as_ref().map_or(0, |sealed| sealed.records.len())
+        };
         self.unrouted.len() + self.queues.values().map(queued).sum::<usize>()
     }
 
@@ -301,7 +302,7 @@ impl Producer {
         output: &mut Output,
         to: RequestTarget,
         request: Request,
-        pending: PendingRequest,
+        pending: ProducerRequestKind,
         expects_response: bool,
     ) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, expects_response.then_some(pending));
@@ -392,12 +393,12 @@ impl Producer {
                 continue;
             }
             let leader = self.metadata.leader(partition);
-            if let Some(until_ms) = leader.and_then(|leader| self.throttled.until(now_ms, leader)) {
+            if let Some(until_ms) = leader.and_then(|leader| self.throttled.throttled_until(now_ms, leader)) {
                 output.wake_at(until_ms);
                 continue;
             }
             match leader {
-                Some(leader) if !self.busy.contains(&leader) => {
+                Some(leader) if !self.busy_brokers.contains(&leader) => {
                     ready.entry(leader).or_default().push(partition.clone())
                 }
                 Some(_) => {}
@@ -422,7 +423,7 @@ impl Producer {
                 .with_timeout_ms(timeout_ms)
                 .with_topic_data(data.into_iter().map(topic).collect());
             let expects_response = self.options.acks != 0;
-            let pending = PendingRequest::Produce(leader, partitions.clone());
+            let pending = ProducerRequestKind::Produce(leader, partitions.clone());
             self.send_request(
                 output,
                 RequestTarget::Broker(leader),
@@ -431,7 +432,7 @@ impl Producer {
                 expects_response,
             );
             if expects_response {
-                self.busy.push(leader);
+                self.busy_brokers.push(leader);
                 for partition in &partitions {
                     self.queues.get_mut(partition).expect("a queue that has something").in_flight = true;
                 }
@@ -453,9 +454,9 @@ impl Producer {
                 builder = builder.producer(id, epoch, queue.next_sequence);
             }
             let (mut records, mut last_deadline_ms) = (Vec::new(), 0);
-            let most = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
+            let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
             while let Some((_, next, _)) = queue.open.front()
-                && (records.is_empty() || builder.size() + next.size() <= most)
+                && (records.is_empty() || builder.size_in_bytes() + next.size() <= limit)
             {
                 let (number, record, deadline_ms) = queue.open.pop_front().expect("just seen");
                 builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
@@ -476,7 +477,7 @@ impl Producer {
         }
         let queue = self.queues.get_mut(partition).expect("a queue that has something");
         if std::mem::take(&mut queue.is_sequence_lost) {
-            queue.renumber(self.producer);
+            queue.reset_sequence(self.producer);
         }
         queue.sealed.as_ref().map(|sealed| sealed.batch.to_bytes())
     }
@@ -571,16 +572,16 @@ impl Client for Producer {
         if self.pending_count() == 0 {
             return output;
         }
-        let is_calling = |kind: &PendingRequest| self.calls.any(|pending| pending == kind);
+        let has_in_flight = |kind: &ProducerRequestKind| self.calls.any(|pending| pending == kind);
         let (has_metadata_request, has_id_request) =
-            (is_calling(&PendingRequest::Metadata), is_calling(&PendingRequest::ProducerId));
+            (has_in_flight(&ProducerRequestKind::Metadata), has_in_flight(&ProducerRequestKind::ProducerId));
         let can_send = now_ms >= self.not_before_ms;
         if self.options.acks == -1 && self.producer.is_none() {
             if !has_id_request && can_send {
                 // The crate's default is an empty name, which brokers refuse: no name is no transactions.
                 let request = InitProducerIdRequest::default().with_transactional_id(None);
                 let request = Request::InitProducerId(request);
-                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::ProducerId, true);
+                self.send_request(&mut output, RequestTarget::Any, request, ProducerRequestKind::ProducerId, true);
             }
         } else {
             self.send_batches(now_ms, &mut output);
@@ -590,8 +591,8 @@ impl Client for Producer {
         if self.needs_metadata && !has_metadata_request {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::request(Some(&self.topics), self.options.creates_topics);
-                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::Metadata, true);
+                let request = MetadataCache::build_request(Some(&self.topics), self.options.creates_topics);
+                self.send_request(&mut output, RequestTarget::Any, request, ProducerRequestKind::Metadata, true);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
             }
@@ -606,19 +607,19 @@ impl Client for Producer {
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
-            (PendingRequest::Metadata, RequestResult::Response(response)) => {
+            (ProducerRequestKind::Metadata, RequestResult::Response(response)) => {
                 self.on_metadata(&response);
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
                 self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
             }
-            (PendingRequest::LeaderCheck(broker), RequestResult::Response(response)) => {
+            (ProducerRequestKind::LeaderCheck(broker), RequestResult::Response(response)) => {
                 self.on_metadata(&response);
                 self.on_leader_check(broker, &response);
             }
-            (PendingRequest::LeaderCheck(_), RequestResult::Failed(_)) => {}
-            (PendingRequest::ProducerId, RequestResult::Response(response)) => match *response {
+            (ProducerRequestKind::LeaderCheck(_), RequestResult::Failed(_)) => {}
+            (ProducerRequestKind::ProducerId, RequestResult::Response(response)) => match *response {
                 Response::InitProducerId(given) if given.error_code == 0 => {
-                    self.id_error = None;
+                    self.init_error = None;
                     self.producer = Some((given.producer_id.0, given.producer_epoch));
                 }
                 Response::InitProducerId(given) => {
@@ -626,8 +627,8 @@ impl Client for Producer {
                 }
                 _ => self.not_before_ms = now_ms + self.options.retry_backoff_ms,
             },
-            (PendingRequest::Produce(leader, partitions), result) => {
-                self.busy.retain(|busy| *busy != leader);
+            (ProducerRequestKind::Produce(leader, partitions), result) => {
+                self.busy_brokers.retain(|busy| *busy != leader);
                 match result {
                     RequestResult::Response(response) => {
                         self.throttled.record(now_ms, leader, &response);
@@ -639,11 +640,11 @@ impl Client for Producer {
                     }
                 }
             }
-            (PendingRequest::Metadata, RequestResult::Failed(_)) => {
+            (ProducerRequestKind::Metadata, RequestResult::Failed(_)) => {
                 self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (PendingRequest::ProducerId, RequestResult::Failed(_)) => {
+            (ProducerRequestKind::ProducerId, RequestResult::Failed(_)) => {
                 self.not_before_ms = now_ms + self.options.retry_backoff_ms
             }
         }

@@ -9,7 +9,7 @@
 //! Invariant: a broker counts as the leader only if most running brokers name it as the leader, in the same epoch. A
 //! broker that is cut off still lists brokers that it cannot reach, and no other broker confirms its metadata.
 
-use super::{PendingRequest, Producer};
+use super::{Producer, ProducerRequestKind};
 use crate::metadata::{MetadataCache, TopicPartition};
 use crate::{Output, RequestTarget};
 use kafkarium_protocol::codec::Response;
@@ -21,11 +21,11 @@ pub(super) const OUT_OF_ORDER_MAX: u32 = 10;
 
 /// A leader's refusal, and the brokers that confirm it as the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct OutOfOrderState {
+pub(super) struct OutOfOrderRetry {
     leader: Option<BrokerId>,
     leader_epoch: i32,
     /// How often in a row.
-    times: u32,
+    attempts: u32,
     confirmed_by: BTreeSet<BrokerId>,
 }
 
@@ -34,11 +34,11 @@ impl Producer {
     pub(super) fn on_out_of_order(&mut self, partition: &TopicPartition) {
         let (leader, leader_epoch) = (self.metadata.leader(partition), self.metadata.leader_epoch(partition));
         let Some(queue) = self.queues.get_mut(partition) else { return };
-        let is_same = |refused: &OutOfOrderState| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
-        let initial = || OutOfOrderState { leader, leader_epoch, times: 0, confirmed_by: BTreeSet::new() };
+        let is_same = |refused: &OutOfOrderRetry| (refused.leader, refused.leader_epoch) == (leader, leader_epoch);
+        let initial = || OutOfOrderRetry { leader, leader_epoch, attempts: 0, confirmed_by: BTreeSet::new() };
         let mut refused = queue.out_of_order.take().filter(is_same).unwrap_or_else(initial);
-        refused.times += 1;
-        if refused.times <= OUT_OF_ORDER_MAX || refused.confirmed_by.len() * 2 <= self.brokers.len() {
+        refused.attempts += 1;
+        if refused.attempts <= OUT_OF_ORDER_MAX || refused.confirmed_by.len() * 2 <= self.brokers.len() {
             queue.out_of_order = Some(refused);
             self.needs_leader_check = true;
             return;
@@ -55,9 +55,9 @@ impl Producer {
             return;
         }
         for broker in self.brokers.clone() {
-            let check = PendingRequest::LeaderCheck(broker);
+            let check = ProducerRequestKind::LeaderCheck(broker);
             if !self.calls.any(|pending| *pending == check) {
-                let request = MetadataCache::request(Some(&self.topics), false);
+                let request = MetadataCache::build_request(Some(&self.topics), false);
                 self.send_request(output, RequestTarget::Broker(broker), request, check, true);
             }
         }

@@ -27,7 +27,7 @@ fn metadata(leader: i32) -> Response {
 }
 
 /// A producer with its id and a leader, and its first request with a batch.
-fn ready(options: ProducerOptions) -> (Producer, OutgoingRequest) {
+fn ready_producer(options: ProducerOptions) -> (Producer, OutgoingRequest) {
     let mut producer = Producer::new(options);
     send(&mut producer, 0);
     for call in producer.poll(0).requests {
@@ -48,7 +48,7 @@ fn epoch_and_sequence(call: &OutgoingRequest) -> (i16, i32) {
 
 #[test]
 fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
-    let (mut producer, first) = ready(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
+    let (mut producer, first) = ready_producer(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
     assert_eq!(epoch_and_sequence(&first), (0, 0));
     send(&mut producer, 900);
     producer.on_result(1_200, first.id, RequestResult::Failed(RequestError::connection("no answer in time")));
@@ -59,12 +59,12 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
         [&Err(DeliveryError::TimedOut(None))]
     );
     let second = calls.iter().find(|call| matches!(call.request, Request::Produce(_))).expect("the next batch");
-    assert_eq!(epoch_and_sequence(second), (1, 0), "nobody knows whether sequence 0 of epoch 0 was taken");
+    assert_eq!(epoch_and_sequence(second), (1, 0), "it is unknown whether sequence 0 of epoch 0 was written");
 }
 
 #[test]
-fn a_batch_that_is_too_large_goes_in_smaller_ones() {
-    let (mut producer, call) = ready(ProducerOptions::default());
+fn a_batch_that_is_too_large_is_split() {
+    let (mut producer, call) = ready_producer(ProducerOptions::default());
     let response_with = |error: ErrorCode| {
         let response = PartitionProduceResponse::default().with_index(0).with_error_code(error.code());
         let topic = TopicProduceResponse::default().with_name(topic_name("t")).with_partition_responses(vec![response]);
@@ -104,7 +104,7 @@ fn out_of_order(
     times_max: u32,
     metadata_for: impl Fn(RequestTarget) -> Option<Response>,
 ) -> (u32, (i16, i32), RequestTarget) {
-    let (mut producer, mut call) = ready(ProducerOptions::default());
+    let (mut producer, mut call) = ready_producer(ProducerOptions::default());
     let code = ErrorCode::OutOfOrderSequenceNumber.code();
     let response = PartitionProduceResponse::default().with_index(0).with_error_code(code);
     let topic = TopicProduceResponse::default().with_name(topic_name("t")).with_partition_responses(vec![response]);
@@ -144,26 +144,34 @@ fn an_out_of_order_batch_is_resent_in_the_next_epoch_once_most_brokers_confirm_t
             metadata_with_leader(3, 1, 1)
         })
     });
-    assert_eq!((times, batch, to), (OUT_OF_ORDER_MAX + 1, (1, 0), leader), "all say that what came before it is gone");
+    assert_eq!(
+        (times, batch, to),
+        (OUT_OF_ORDER_MAX + 1, (1, 0), leader),
+        "all brokers confirm that the earlier batches are lost"
+    );
 }
 
 /// It lacks records that its successor has acknowledged, and the successor cannot be reached. Seeds 4833 and 912010828
 /// of the simulator had this case.
 #[test]
-fn a_deposed_leader_that_alone_can_be_reached_is_not_believed() {
+fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
     let is_cut_off = |request: RequestTarget| !matches!(request, RequestTarget::Broker(BrokerId(2 | 3)));
     let (_, batch, to) = out_of_order(200, |request| is_cut_off(request).then(|| metadata_with_leader(3, 1, 1)));
-    assert_eq!((batch, to), ((0, 0), RequestTarget::Broker(BrokerId(1))), "who has it takes it once");
+    assert_eq!(
+        (batch, to),
+        ((0, 0), RequestTarget::Broker(BrokerId(1))),
+        "a leader that has the batch deduplicates it"
+    );
     let (times, batch, to) = out_of_order(200, |request| {
         Some(if is_cut_off(request) { metadata_with_leader(3, 1, 1) } else { metadata_with_leader(3, 2, 2) })
     });
-    assert!(times <= 3, "another one knows better: {times}");
+    assert!(times <= 3, "another broker has newer metadata: {times}");
     assert_eq!((batch, to), ((0, 0), RequestTarget::Broker(BrokerId(2))));
 }
 
 #[test]
 fn without_a_leader_metadata_is_requested_at_intervals() {
-    let (mut producer, first) = ready(ProducerOptions::default());
+    let (mut producer, first) = ready_producer(ProducerOptions::default());
     producer.on_result(10, first.id, RequestResult::Failed(RequestError::connection("connection reset")));
     let mut now_ms = 10;
     let mut request = 0;
@@ -189,7 +197,7 @@ fn an_authorization_error_fails_at_once_and_an_election_is_retried() {
             let is_metadata = matches!(call.request, Request::Metadata(_));
             respond(&mut producer, 0, &call, if is_metadata { metadata(1) } else { Response::InitProducerId(refused) });
         }
-        assert_eq!(producer.last_error(), Some(error), "somebody who waits can ask why");
+        assert_eq!(producer.last_error(), Some(error), "the last error is available during the wait");
         producer.take_deliveries().into_iter().map(|delivery| delivery.outcome).collect::<Vec<_>>()
     };
     let error = ErrorCode::ClusterAuthorizationFailed;

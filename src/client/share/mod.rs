@@ -41,7 +41,7 @@ const FINAL_EPOCH: i32 = -1;
 pub struct ShareConsumerOptions {
     pub group: String,
     /// The member id, unique for each member.
-    pub member: String,
+    pub member_id: String,
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
     /// How long a broker may delay a response, in milliseconds.
@@ -67,10 +67,10 @@ pub enum AcknowledgeType {
 
 /// Records that the member has acquired.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AcquiredRange {
+pub struct AcquiredOffsetRange {
     pub partition: TopicPartition,
     /// The topic's id.
-    pub topic: Uuid,
+    pub topic_id: Uuid,
     pub first: i64,
     pub last: i64,
     /// The delivery count, with this delivery.
@@ -82,12 +82,12 @@ pub struct AcquiredRange {
     /// The time of the request for them, in milliseconds.
     pub requested_ms: u64,
     /// The time until which the member certainly holds them, in milliseconds.
-    pub until_ms: u64,
+    pub locked_until_ms: u64,
 }
 
 /// The result of an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AckOutcome {
+pub enum ShareAckStatus {
     Stored,
     /// It is invalid: another member has the record, or will get it.
     Invalid,
@@ -97,19 +97,19 @@ pub enum AckOutcome {
 
 /// An acknowledgement with its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AckResult {
-    pub range: AcquiredRange,
+pub struct ShareAckResult {
+    pub range: AcquiredOffsetRange,
     pub ack_type: AcknowledgeType,
-    pub outcome: AckOutcome,
+    pub outcome: ShareAckStatus,
     /// The time of the response, in milliseconds.
     pub at_ms: u64,
 }
 
-/// An acknowledgement, and whether it was sent.
-type PendingAck = (AcquiredRange, AcknowledgeType);
+/// An acknowledgement that is not completed yet: its records and its type.
+type PendingShareAck = (AcquiredOffsetRange, AcknowledgeType);
 
 #[derive(Debug, Clone)]
-enum PendingRequest {
+enum ShareConsumerRequestKind {
     Coordinator,
     Metadata,
     Heartbeat(i32),
@@ -117,7 +117,7 @@ enum PendingRequest {
     Session {
         broker: BrokerId,
         session: u64,
-        acks: Vec<PendingAck>,
+        acks: Vec<PendingShareAck>,
         requested_ms: u64,
         /// Whether the request ends the session.
         ends: bool,
@@ -137,7 +137,7 @@ struct ShareSessionState {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LeaveState {
+enum ShareLeaveState {
     Staying,
     InProgress,
     Left,
@@ -147,7 +147,7 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct ShareConsumer {
     options: ShareConsumerOptions,
-    calls: InFlightRequests<PendingRequest>,
+    calls: InFlightRequests<ShareConsumerRequestKind>,
     last_session: u64,
     coordinator: Option<BrokerId>,
     not_before_ms: u64,
@@ -162,14 +162,14 @@ pub struct ShareConsumer {
     assigned: BTreeSet<(Uuid, i32)>,
     sessions: BTreeMap<BrokerId, ShareSessionState>,
     /// Records that it has acquired and not acknowledged.
-    unacknowledged: Vec<AcquiredRange>,
-    pending_acks: Vec<PendingAck>,
+    unacknowledged: Vec<AcquiredOffsetRange>,
+    pending_acks: Vec<PendingShareAck>,
     /// It has enough records, and only acknowledges.
-    is_full: bool,
-    leaving: LeaveState,
-    delivered: Vec<AcquiredRange>,
+    is_fetch_paused: bool,
+    leaving: ShareLeaveState,
+    delivered: Vec<AcquiredOffsetRange>,
     records: Vec<ConsumerRecord>,
-    ack_results: Vec<AckResult>,
+    ack_results: Vec<ShareAckResult>,
     errors: Vec<ConsumerError>,
 }
 
@@ -193,8 +193,8 @@ impl ShareConsumer {
             sessions: BTreeMap::new(),
             unacknowledged: Vec::new(),
             pending_acks: Vec::new(),
-            is_full: false,
-            leaving: LeaveState::Staying,
+            is_fetch_paused: false,
+            leaving: ShareLeaveState::Staying,
             delivered: Vec::new(),
             records: Vec::new(),
             ack_results: Vec::new(),
@@ -208,19 +208,19 @@ impl ShareConsumer {
     }
 
     /// Its member id.
-    pub fn member(&self) -> &str {
-        &self.options.member
+    pub fn member_id(&self) -> &str {
+        &self.options.member_id
     }
 
     /// The records that it has acquired since the last call.
-    pub fn take_acquired(&mut self) -> Vec<AcquiredRange> {
+    pub fn take_acquired(&mut self) -> Vec<AcquiredOffsetRange> {
         std::mem::take(&mut self.delivered)
     }
 
     /// The content of acquired records: fewer than their offsets if some are no longer in the log.
-    pub fn take_records(&mut self, of: &AcquiredRange) -> Vec<ConsumerRecord> {
+    pub fn take_records(&mut self, range: &AcquiredOffsetRange) -> Vec<ConsumerRecord> {
         let is_in = |one: &mut ConsumerRecord| {
-            one.partition == of.partition && (of.first..=of.last).contains(&one.record.offset)
+            one.partition == range.partition && (range.first..=range.last).contains(&one.record.offset)
         };
         self.records.extract_if(.., is_in).collect()
     }
@@ -242,12 +242,12 @@ impl ShareConsumer {
 
     /// Whether it holds no records, and several responses of each leader were empty.
     pub fn is_idle(&self) -> bool {
-        let is_dry = |session: &ShareSessionState| session.empty_responses >= EMPTY_RESPONSES_MAX;
-        self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_dry)
+        let is_drained = |session: &ShareSessionState| session.empty_responses >= EMPTY_RESPONSES_MAX;
+        self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_drained)
     }
 
     /// The results of acknowledgements since the last call.
-    pub fn take_ack_results(&mut self) -> Vec<AckResult> {
+    pub fn take_ack_results(&mut self) -> Vec<ShareAckResult> {
         std::mem::take(&mut self.ack_results)
     }
 
@@ -257,39 +257,39 @@ impl ShareConsumer {
     }
 
     /// Records that it has acquired and not acknowledged.
-    pub fn unacknowledged(&self) -> &[AcquiredRange] {
+    pub fn unacknowledged(&self) -> &[AcquiredOffsetRange] {
         &self.unacknowledged
     }
 
     /// Sets whether it has enough records. It still acknowledges those that it holds.
-    pub fn set_full(&mut self, is_full: bool) {
-        self.is_full = is_full;
+    pub fn set_fetch_paused(&mut self, is_fetch_paused: bool) {
+        self.is_fetch_paused = is_fetch_paused;
     }
 
     /// Acknowledges records: a complete delivery, or a part of it.
-    pub fn acknowledge(&mut self, of: &AcquiredRange, ack_type: AcknowledgeType) {
-        let is_in = |unacknowledged: &AcquiredRange| {
-            (unacknowledged.session, unacknowledged.requested_ms) == (of.session, of.requested_ms)
-                && unacknowledged.partition == of.partition
-                && unacknowledged.first <= of.first
-                && of.last <= unacknowledged.last
+    pub fn acknowledge(&mut self, range: &AcquiredOffsetRange, ack_type: AcknowledgeType) {
+        let is_in = |unacknowledged: &AcquiredOffsetRange| {
+            (unacknowledged.session, unacknowledged.requested_ms) == (range.session, range.requested_ms)
+                && unacknowledged.partition == range.partition
+                && unacknowledged.first <= range.first
+                && range.last <= unacknowledged.last
         };
         let Some(index) = self.unacknowledged.iter().position(is_in) else { return };
         let unacknowledged = self.unacknowledged.remove(index);
-        if unacknowledged.first < of.first {
-            self.unacknowledged.push(AcquiredRange { last: of.first - 1, ..unacknowledged.clone() });
+        if unacknowledged.first < range.first {
+            self.unacknowledged.push(AcquiredOffsetRange { last: range.first - 1, ..unacknowledged.clone() });
         }
-        if of.last < unacknowledged.last {
-            self.unacknowledged.push(AcquiredRange { first: of.last + 1, ..unacknowledged });
+        if range.last < unacknowledged.last {
+            self.unacknowledged.push(AcquiredOffsetRange { first: range.last + 1, ..unacknowledged });
         }
-        self.pending_acks.push((of.clone(), ack_type));
+        self.pending_acks.push((range.clone(), ack_type));
     }
 
     /// Ends without leaving the group: returns the results that were not taken yet.
-    pub fn abandon(mut self, now_ms: u64) -> Vec<AckResult> {
+    pub fn abandon(mut self, now_ms: u64) -> Vec<ShareAckResult> {
         for (_, pending) in std::mem::take(&mut self.calls.pending) {
-            if let PendingRequest::Session { acks, .. } = pending {
-                self.complete_acks(now_ms, acks, |_| AckOutcome::Unknown);
+            if let ShareConsumerRequestKind::Session { acks, .. } = pending {
+                self.complete_acks(now_ms, acks, |_| ShareAckStatus::Unknown);
             }
         }
         self.ack_results
@@ -297,17 +297,23 @@ impl ShareConsumer {
 
     /// Releases its records, and leaves the group.
     pub fn leave(&mut self) {
-        if self.leaving == LeaveState::Staying {
-            self.leaving = LeaveState::InProgress;
+        if self.leaving == ShareLeaveState::Staying {
+            self.leaving = ShareLeaveState::InProgress;
         }
     }
 
     /// Whether it has left.
     pub fn has_left(&self) -> bool {
-        self.leaving == LeaveState::Left
+        self.leaving == ShareLeaveState::Left
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
+    fn send_request(
+        &mut self,
+        output: &mut Output,
+        to: RequestTarget,
+        request: Request,
+        pending: ShareConsumerRequestKind,
+    ) {
         let waits_ms = match &request {
             Request::ShareFetch(_) => u64::from(self.options.max_wait_ms),
             _ => 0,
@@ -317,7 +323,9 @@ impl ShareConsumer {
     }
 
     fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) {
-        if self.coordinator.is_some() || self.calls.any(|pending| matches!(pending, PendingRequest::Coordinator)) {
+        if self.coordinator.is_some()
+            || self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Coordinator))
+        {
             return;
         }
         if now_ms < self.not_before_ms {
@@ -325,30 +333,35 @@ impl ShareConsumer {
         }
         let key = StrBytes::from_string(self.options.group.clone());
         let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
-        self.send_request(output, RequestTarget::Any, Request::FindCoordinator(request), PendingRequest::Coordinator);
+        self.send_request(
+            output,
+            RequestTarget::Any,
+            Request::FindCoordinator(request),
+            ShareConsumerRequestKind::Coordinator,
+        );
     }
 
     fn refresh_metadata(&mut self, now_ms: u64, output: &mut Output) {
         let Some(at_ms) = self.metadata_at_ms else { return };
-        if self.calls.any(|pending| matches!(pending, PendingRequest::Metadata)) {
+        if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Metadata)) {
             return;
         }
         if now_ms < at_ms {
             return output.wake_at(at_ms);
         }
         self.metadata_at_ms = None;
-        let request = MetadataCache::request(Some(&self.options.topics), false);
-        self.send_request(output, RequestTarget::Any, request, PendingRequest::Metadata);
+        let request = MetadataCache::build_request(Some(&self.options.topics), false);
+        self.send_request(output, RequestTarget::Any, request, ShareConsumerRequestKind::Metadata);
     }
 
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
         let Some(coordinator) = self.coordinator else { return };
-        if self.calls.any(|pending| matches!(pending, PendingRequest::Heartbeat(_))) {
+        if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
             return;
         }
-        let is_last = self.leaving == LeaveState::InProgress;
+        let is_last = self.leaving == ShareLeaveState::InProgress;
         if is_last && self.epoch == 0 {
-            self.leaving = LeaveState::Left;
+            self.leaving = ShareLeaveState::Left;
             return;
         }
         // First it releases its records.
@@ -362,15 +375,20 @@ impl ShareConsumer {
         let topics = || self.options.topics.iter().map(|name| topic_name(name)).collect();
         let epoch = if is_last { FINAL_EPOCH } else { self.epoch };
         let request = ShareGroupHeartbeatRequest::default()
-            .with_group_id(self.group())
-            .with_member_id(StrBytes::from_string(self.options.member.clone()))
+            .with_group_id(self.group_id())
+            .with_member_id(StrBytes::from_string(self.options.member_id.clone()))
             .with_member_epoch(epoch)
             .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics));
         let to = RequestTarget::Coordinator(coordinator);
-        self.send_request(output, to, Request::ShareGroupHeartbeat(request), PendingRequest::Heartbeat(epoch));
+        self.send_request(
+            output,
+            to,
+            Request::ShareGroupHeartbeat(request),
+            ShareConsumerRequestKind::Heartbeat(epoch),
+        );
     }
 
-    fn group(&self) -> GroupId {
+    fn group_id(&self) -> GroupId {
         GroupId(StrBytes::from_string(self.options.group.clone()))
     }
 
@@ -378,7 +396,7 @@ impl ShareConsumer {
     fn partitions_by_leader(&self) -> BTreeMap<BrokerId, BTreeSet<TopicPartition>> {
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
         for (topic, number) in self.assigned.iter() {
-            let Some(name) = self.metadata.name_of(*topic) else { continue };
+            let Some(name) = self.metadata.topic_name_by_id(*topic) else { continue };
             let partition = TopicPartition::new(name, *number);
             if let Some(leader) = self.metadata.leader(&partition) {
                 by_leader.entry(leader).or_default().insert(partition);
@@ -398,7 +416,7 @@ impl ShareConsumer {
             by_leader.entry(broker).or_default();
         }
         for (broker, assigned) in by_leader {
-            let is_last = self.leaving == LeaveState::InProgress || assigned.is_empty();
+            let is_last = self.leaving == ShareLeaveState::InProgress || assigned.is_empty();
             if is_last && self.sessions.get(&broker).is_none_or(|session| session.epoch == 0 && !session.is_in_flight) {
                 self.end_session(now_ms, broker);
                 continue;
@@ -416,10 +434,10 @@ impl ShareConsumer {
                 continue;
             }
             let number = session.number;
-            let (acks, others): (Vec<PendingAck>, Vec<PendingAck>) =
-                std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| of.session == number);
+            let (acks, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
+                std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
             self.pending_acks = others;
-            if is_last || self.is_full {
+            if is_last || self.is_fetch_paused {
                 if is_last || !acks.is_empty() {
                     self.send_acknowledge(now_ms, output, broker, acks, is_last);
                 }
@@ -435,16 +453,16 @@ impl ShareConsumer {
         now_ms: u64,
         output: &mut Output,
         broker: BrokerId,
-        acks: Vec<PendingAck>,
+        acks: Vec<PendingShareAck>,
         is_last: bool,
     ) {
         let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<acknowledge::AcknowledgementBatch>>> = BTreeMap::new();
-        for (of, ack_type) in &acks {
+        for (range, ack_type) in &acks {
             let batch = acknowledge::AcknowledgementBatch::default()
-                .with_first_offset(of.first)
-                .with_last_offset(of.last)
+                .with_first_offset(range.first)
+                .with_last_offset(range.last)
                 .with_acknowledge_types(vec![*ack_type as i8]);
-            topics.entry(of.topic).or_default().entry(of.partition.partition).or_default().push(batch);
+            topics.entry(range.topic_id).or_default().entry(range.partition.partition).or_default().push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<acknowledge::AcknowledgementBatch>)| {
             batches.sort_by_key(|batch| batch.first_offset);
@@ -464,11 +482,12 @@ impl ShareConsumer {
             self.drop_session_records(number);
         }
         let request = ShareAcknowledgeRequest::default()
-            .with_group_id(Some(self.group()))
-            .with_member_id(Some(StrBytes::from_string(self.options.member.clone())))
+            .with_group_id(Some(self.group_id()))
+            .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(epoch)
             .with_topics(topics.into_iter().map(topic).collect());
-        let pending = PendingRequest::Session { broker, session: number, acks, requested_ms: now_ms, ends: is_last };
+        let pending =
+            ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms: now_ms, ends: is_last };
         self.send_request(output, RequestTarget::Broker(broker), Request::ShareAcknowledge(request), pending);
     }
 
@@ -478,21 +497,21 @@ impl ShareConsumer {
         now_ms: u64,
         output: &mut Output,
         broker: BrokerId,
-        acks: Vec<PendingAck>,
+        acks: Vec<PendingShareAck>,
         assigned: BTreeSet<TopicPartition>,
     ) {
-        let id_of = |partition: &TopicPartition| self.metadata.id_of(&partition.topic).unwrap_or_default();
+        let id_of = |partition: &TopicPartition| self.metadata.topic_id(&partition.topic).unwrap_or_default();
         let session = &self.sessions[&broker];
         let mut topics: BTreeMap<Uuid, BTreeMap<i32, Vec<fetch::AcknowledgementBatch>>> = BTreeMap::new();
         for partition in assigned.difference(&session.known) {
             topics.entry(id_of(partition)).or_default().entry(partition.partition).or_default();
         }
-        for (of, ack_type) in &acks {
+        for (range, ack_type) in &acks {
             let batch = fetch::AcknowledgementBatch::default()
-                .with_first_offset(of.first)
-                .with_last_offset(of.last)
+                .with_first_offset(range.first)
+                .with_last_offset(range.last)
                 .with_acknowledge_types(vec![*ack_type as i8]);
-            topics.entry(of.topic).or_default().entry(of.partition.partition).or_default().push(batch);
+            topics.entry(range.topic_id).or_default().entry(range.partition.partition).or_default().push(batch);
         }
         let partition = |(number, mut batches): (i32, Vec<fetch::AcknowledgementBatch>)| {
             batches.sort_by_key(|batch| batch.first_offset);
@@ -506,8 +525,8 @@ impl ShareConsumer {
             fetch::ForgottenTopic::default().with_topic_id(id_of(partition)).with_partitions(vec![partition.partition])
         });
         let request = ShareFetchRequest::default()
-            .with_group_id(Some(self.group()))
-            .with_member_id(Some(StrBytes::from_string(self.options.member.clone())))
+            .with_group_id(Some(self.group_id()))
+            .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(session.epoch)
             .with_max_wait_ms(i32::try_from(self.options.max_wait_ms).unwrap_or(i32::MAX))
             .with_min_bytes(MIN_BYTES)
@@ -518,8 +537,13 @@ impl ShareConsumer {
             .with_forgotten_topics_data(forgotten.collect());
         let session = self.sessions.get_mut(&broker).expect("just seen");
         (session.is_in_flight, session.known) = (true, assigned);
-        let pending =
-            PendingRequest::Session { broker, session: session.number, acks, requested_ms: now_ms, ends: false };
+        let pending = ShareConsumerRequestKind::Session {
+            broker,
+            session: session.number,
+            acks,
+            requested_ms: now_ms,
+            ends: false,
+        };
         self.send_request(output, RequestTarget::Broker(broker), Request::ShareFetch(request), pending);
     }
 
@@ -530,32 +554,37 @@ impl ShareConsumer {
 
     /// Drops all records of a session.
     fn drop_session_records(&mut self, session: u64) {
-        self.unacknowledged.retain(|of| of.session != session);
+        self.unacknowledged.retain(|range| range.session != session);
         let (unacknowledged, records) = (&self.unacknowledged, &mut self.records);
-        let is_in = |of: &AcquiredRange, one: &ConsumerRecord| {
-            of.partition == one.partition && (of.first..=of.last).contains(&one.record.offset)
+        let is_in = |range: &AcquiredOffsetRange, one: &ConsumerRecord| {
+            range.partition == one.partition && (range.first..=range.last).contains(&one.record.offset)
         };
-        records.retain(|one| unacknowledged.iter().any(|of| is_in(of, one)));
+        records.retain(|one| unacknowledged.iter().any(|range| is_in(range, one)));
     }
 
     /// The records of an ended session are no longer its own.
     fn end_session(&mut self, now_ms: u64, broker: BrokerId) {
         let Some(ShareSessionState { number, .. }) = self.sessions.remove(&broker) else { return };
         self.drop_session_records(number);
-        let (void, others): (Vec<PendingAck>, Vec<PendingAck>) =
-            std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| of.session == number);
+        let (invalidated, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
+            std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
         self.pending_acks = others;
-        self.complete_acks(now_ms, void, |_| AckOutcome::Invalid);
+        self.complete_acks(now_ms, invalidated, |_| ShareAckStatus::Invalid);
     }
 
-    fn complete_acks(&mut self, now_ms: u64, acks: Vec<PendingAck>, outcome: impl Fn(&AcquiredRange) -> AckOutcome) {
-        for (range, ack_type) in acks {
-            let outcome = match outcome(&range) {
+    fn complete_acks(
+        &mut self,
+        now_ms: u64,
+        acks: Vec<PendingShareAck>,
+        outcome: impl Fn(&AcquiredOffsetRange) -> ShareAckStatus,
+    ) {
+        for (acquired, ack_type) in acks {
+            let outcome = match outcome(&acquired) {
                 // After the lock's expiry, Kafka also confirms records that other members have finished.
-                AckOutcome::Stored if now_ms >= range.until_ms => AckOutcome::Unknown,
+                ShareAckStatus::Stored if now_ms >= acquired.locked_until_ms => ShareAckStatus::Unknown,
                 outcome => outcome,
             };
-            self.ack_results.push(AckResult { range, ack_type, outcome, at_ms: now_ms });
+            self.ack_results.push(ShareAckResult { range: acquired, ack_type, outcome, at_ms: now_ms });
         }
     }
 
@@ -573,7 +602,7 @@ impl ShareConsumer {
                 self.coordinator = None;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
-            _ if epoch == FINAL_EPOCH => self.leaving = LeaveState::Left,
+            _ if epoch == FINAL_EPOCH => self.leaving = ShareLeaveState::Left,
             ErrorCode::None => {
                 self.epoch = response.member_epoch;
                 let interval_ms = u64::try_from(response.heartbeat_interval_ms).unwrap_or(0);
@@ -614,7 +643,7 @@ impl Client for ShareConsumer {
             RequestResult::Failed(_) => None,
         };
         match pending {
-            PendingRequest::Coordinator => {
+            ShareConsumerRequestKind::Coordinator => {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                 let Some(Response::FindCoordinator(response)) = response else { return };
                 let found = response.coordinators.into_iter().find(|found| found.error_code == 0);
@@ -625,21 +654,21 @@ impl Client for ShareConsumer {
                     self.not_before_ms = now_ms;
                 }
             }
-            PendingRequest::Metadata => match response {
+            ShareConsumerRequestKind::Metadata => match response {
                 Some(response) => {
                     let addresses = self.metadata.update(&response);
                     self.addresses.extend(addresses);
                 }
                 None => self.metadata_at_ms = Some(now_ms + RETRY_BACKOFF_MS),
             },
-            PendingRequest::Heartbeat(epoch) => {
+            ShareConsumerRequestKind::Heartbeat(epoch) => {
                 let response = match response {
                     Some(Response::ShareGroupHeartbeat(response)) => Some(response),
                     _ => None,
                 };
                 self.on_heartbeat(now_ms, epoch, response);
             }
-            pending @ PendingRequest::Session { .. } => self.on_session_response(now_ms, pending, response),
+            pending @ ShareConsumerRequestKind::Session { .. } => self.on_session_response(now_ms, pending, response),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
 
-use super::{AckOutcome, AcquiredRange, PendingRequest, RETRY_BACKOFF_MS, ShareConsumer, ShareSessionState};
+use super::{
+    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckStatus, ShareConsumer, ShareConsumerRequestKind, ShareSessionState,
+};
 use crate::ConsumerError;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
@@ -15,8 +17,13 @@ use std::ops::RangeInclusive;
 
 impl ShareConsumer {
     /// Handles a leader's response, or its absence.
-    pub(super) fn on_session_response(&mut self, now_ms: u64, pending: PendingRequest, response: Option<Response>) {
-        let PendingRequest::Session { broker, session: number, acks, requested_ms, ends } = pending else {
+    pub(super) fn on_session_response(
+        &mut self,
+        now_ms: u64,
+        pending: ShareConsumerRequestKind,
+        response: Option<Response>,
+    ) {
+        let ShareConsumerRequestKind::Session { broker, session: number, acks, requested_ms, ends } = pending else {
             return;
         };
         let wait_ms = response.as_ref().map_or(0, Response::throttled_ms);
@@ -25,14 +32,17 @@ impl ShareConsumer {
             Some(Response::ShareAcknowledge(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
-                    topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.error_code))
+                    topic.partitions.iter().map(|range| ((topic.topic_id, range.partition_index), range.error_code))
                 });
                 (ErrorCode::from_code(response.error_code), codes.collect::<BTreeMap<_, _>>())
             }
             Some(Response::ShareFetch(response)) => {
                 let topics = response.responses.iter();
                 let codes = topics.flat_map(|topic| {
-                    topic.partitions.iter().map(|of| ((topic.topic_id, of.partition_index), of.acknowledge_error_code))
+                    topic
+                        .partitions
+                        .iter()
+                        .map(|range| ((topic.topic_id, range.partition_index), range.acknowledge_error_code))
                 });
                 let codes = codes.collect::<BTreeMap<_, _>>();
                 if response.error_code == 0 {
@@ -47,14 +57,14 @@ impl ShareConsumer {
             }
             Some(_) => (ErrorCode::UnknownServerError, BTreeMap::new()),
         };
-        self.complete_acks(now_ms, acks, |of| {
-            let codes = codes.get(&(of.topic, of.partition.partition)).map(|code| ErrorCode::from_code(*code));
+        self.complete_acks(now_ms, acks, |range| {
+            let codes = codes.get(&(range.topic_id, range.partition.partition)).map(|code| ErrorCode::from_code(*code));
             match (error, codes) {
-                (ErrorCode::None, Some(ErrorCode::None)) => AckOutcome::Stored,
+                (ErrorCode::None, Some(ErrorCode::None)) => ShareAckStatus::Stored,
                 // Any other error may come after it was written.
-                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => AckOutcome::Invalid,
-                (ErrorCode::None | ErrorCode::NetworkException, _) => AckOutcome::Unknown,
-                _ => AckOutcome::Invalid,
+                (ErrorCode::None, Some(ErrorCode::InvalidRecordState)) => ShareAckStatus::Invalid,
+                (ErrorCode::None | ErrorCode::NetworkException, _) => ShareAckStatus::Unknown,
+                _ => ShareAckStatus::Invalid,
             }
         });
         if error.is_none() && !ends {
@@ -68,27 +78,33 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let again = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.next_session() };
-            self.sessions.insert(broker, again);
+            let redelivered = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.next_session() };
+            self.sessions.insert(broker, redelivered);
         }
     }
 
     /// Records that a leader delivers again, since it has a new epoch: the member no longer has them from before.
-    fn drop_redelivered(&mut self, now_ms: u64, again: &AcquiredRange) {
-        let is_other = |of: &AcquiredRange| {
-            of.partition != again.partition || of.topic != again.topic || of.last < again.first || again.last < of.first
+    fn drop_redelivered(&mut self, now_ms: u64, redelivered: &AcquiredOffsetRange) {
+        let is_other = |range: &AcquiredOffsetRange| {
+            range.partition != redelivered.partition
+                || range.topic_id != redelivered.topic_id
+                || range.last < redelivered.first
+                || redelivered.last < range.first
         };
-        let rest = |of: AcquiredRange| {
-            let before = (of.first < again.first).then(|| AcquiredRange { last: again.first - 1, ..of.clone() });
-            let after = (again.last < of.last).then(|| AcquiredRange { first: again.last + 1, ..of });
+        let rest = |range: AcquiredOffsetRange| {
+            let before = (range.first < redelivered.first)
+                .then(|| AcquiredOffsetRange { last: redelivered.first - 1, ..range.clone() });
+            let after =
+                (redelivered.last < range.last).then(|| AcquiredOffsetRange { first: redelivered.last + 1, ..range });
             [before, after].into_iter().flatten()
         };
         let (remaining, cut) = std::mem::take(&mut self.unacknowledged).into_iter().partition(is_other);
         self.unacknowledged = remaining;
         self.unacknowledged.extend(cut.into_iter().flat_map(rest));
-        let (remaining, void) = std::mem::take(&mut self.pending_acks).into_iter().partition(|(of, _)| is_other(of));
+        let (remaining, invalidated) =
+            std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| is_other(range));
         self.pending_acks = remaining;
-        self.complete_acks(now_ms, void, |_| AckOutcome::Invalid);
+        self.complete_acks(now_ms, invalidated, |_| ShareAckStatus::Invalid);
     }
 
     fn collect_acquired(
@@ -101,21 +117,21 @@ impl ShareConsumer {
     ) {
         // Clocks differ: the member certainly holds the records for nine tenths of the lock's duration.
         let lock_ms = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or(0);
-        let until_ms = requested_ms + lock_ms * 9 / 10;
-        for topic in &response.responses {
-            let Some(name) = self.metadata.name_of(topic.topic_id).map(str::to_owned) else { continue };
-            for of in &topic.partitions {
-                let partition = TopicPartition::new(&name, of.partition_index);
-                if of.error_code != 0 {
+        let locked_until_ms = requested_ms + lock_ms * 9 / 10;
+        for topic_id in &response.responses {
+            let Some(name) = self.metadata.topic_name_by_id(topic_id.topic_id).map(str::to_owned) else { continue };
+            for range in &topic_id.partitions {
+                let partition = TopicPartition::new(&name, range.partition_index);
+                if range.error_code != 0 {
                     self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
                     if let Some(session) = self.sessions.get_mut(&broker) {
                         session.not_before_ms = now_ms + RETRY_BACKOFF_MS;
                     }
                 }
                 let batches =
-                    of.records.clone().and_then(|records| Batch::parse_all(&records).ok()).unwrap_or_default();
-                for given in &of.acquired_records {
-                    let (first, last) = (given.first_offset, given.last_offset);
+                    range.records.clone().and_then(|records| Batch::parse_all(&records).ok()).unwrap_or_default();
+                for acquired in &range.acquired_records {
+                    let (first, last) = (acquired.first_offset, acquired.last_offset);
                     let is_there = |offset: i64| {
                         let mut headers = batches.iter().map(|batch| &batch.header);
                         headers.any(|header| (header.base_offset..header.next_offset()).contains(&offset))
@@ -128,38 +144,38 @@ impl ShareConsumer {
                     if self.options.keeps_records {
                         self.store_records(&partition, first..=last, &batches);
                     }
-                    let (partition, delivery_count) = (partition.clone(), given.delivery_count);
-                    let topic = topic.topic_id;
-                    let of = AcquiredRange {
+                    let (partition, delivery_count) = (partition.clone(), acquired.delivery_count);
+                    let topic_id = topic_id.topic_id;
+                    let range = AcquiredOffsetRange {
                         partition,
-                        topic,
+                        topic_id,
                         first,
                         last,
                         delivery_count,
                         broker,
                         session,
                         requested_ms,
-                        until_ms,
+                        locked_until_ms,
                     };
-                    self.drop_redelivered(now_ms, &of);
-                    self.unacknowledged.push(of.clone());
-                    self.delivered.push(of);
+                    self.drop_redelivered(now_ms, &range);
+                    self.unacknowledged.push(range.clone());
+                    self.delivered.push(range);
                 }
             }
         }
     }
 
     /// Keeps the content of acquired records. It replaces any earlier content of these offsets.
-    fn store_records(&mut self, partition: &TopicPartition, given: RangeInclusive<i64>, batches: &[Batch]) {
-        self.records.retain(|one| one.partition != *partition || !given.contains(&one.record.offset));
+    fn store_records(&mut self, partition: &TopicPartition, acquired: RangeInclusive<i64>, batches: &[Batch]) {
+        self.records.retain(|one| one.partition != *partition || !acquired.contains(&one.record.offset));
         for batch in batches {
             let (base, leader_epoch) = (batch.header.base_offset, batch.header.leader_epoch);
-            if batch.header.is_control() || base > *given.end() || batch.header.next_offset() <= *given.start() {
+            if batch.header.is_control() || base > *acquired.end() || batch.header.next_offset() <= *acquired.start() {
                 continue;
             }
             match records::decode(batch) {
                 Ok(decoded) => {
-                    let assigned = decoded.into_iter().filter(|record| given.contains(&record.offset));
+                    let assigned = decoded.into_iter().filter(|record| acquired.contains(&record.offset));
                     let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
                     self.records.extend(assigned.map(known));
                 }

@@ -4,7 +4,7 @@
 //! Not here: the producer epoch, which such brokers do not raise by themselves (their producers request it after each
 //! transaction).
 
-use super::{PendingRequest, TransactionalProducer};
+use super::{TransactionalProducer, TxnRequestKind};
 use crate::metadata::topic_name;
 use crate::{Output, RequestTarget};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -24,7 +24,7 @@ impl TransactionalProducer {
     }
 
     /// Whether a request of this type has to wait, because one is in flight or was postponed.
-    fn must_wait(&self, kind: &PendingRequest, now_ms: u64, output: &mut Output) -> bool {
+    fn must_wait(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut Output) -> bool {
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
         }
@@ -39,11 +39,11 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut Output,
     ) {
-        if self.must_wait(&PendingRequest::AddPartitions, now_ms, output) {
+        if self.must_wait(&TxnRequestKind::AddPartitions, now_ms, output) {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-        for partition in self.job.iter().flat_map(|job| job.parts.keys()) {
+        for partition in self.active.iter().flat_map(|active| active.parts.keys()) {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
         let topic =
@@ -54,7 +54,7 @@ impl TransactionalProducer {
             .with_v3_and_below_producer_epoch(producer.1)
             .with_v3_and_below_topics(topics.into_iter().map(topic).collect());
         let request = Request::AddPartitionsToTxn(request);
-        self.send_request(output, RequestTarget::Broker(coordinator), request, PendingRequest::AddPartitions);
+        self.send_request(output, RequestTarget::Broker(coordinator), request, TxnRequestKind::AddPartitions);
     }
 
     /// Adds a group to the transaction.
@@ -65,11 +65,11 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut Output,
     ) {
-        if self.must_wait(&PendingRequest::AddOffsets, now_ms, output) {
+        if self.must_wait(&TxnRequestKind::AddOffsets, now_ms, output) {
             return;
         }
-        let offsets = self.job.as_ref().and_then(|job| job.transaction.offsets.as_ref());
-        let group = offsets.map(|offsets| offsets.group.clone()).expect("offsets that are to be told");
+        let offsets = self.active.as_ref().and_then(|active| active.transaction.offsets.as_ref());
+        let group = offsets.map(|offsets| offsets.group.clone()).expect("the transaction has offsets");
         let request = AddOffsetsToTxnRequest::default()
             .with_transactional_id(self.transactional_id())
             .with_producer_id(ProducerId(producer.0))
@@ -79,7 +79,7 @@ impl TransactionalProducer {
             output,
             RequestTarget::Broker(coordinator),
             Request::AddOffsetsToTxn(request),
-            PendingRequest::AddOffsets,
+            TxnRequestKind::AddOffsets,
         );
     }
 
@@ -90,13 +90,13 @@ impl TransactionalProducer {
         // The others failed only because of one invalid partition.
         let worst =
             codes.filter(|error| !error.is_none()).min_by_key(|error| *error == ErrorCode::OperationNotAttempted);
-        self.on_add_result(now_ms, worst, |job| job.are_partitions_added = true);
+        self.on_add_result(now_ms, worst, |active| active.are_partitions_added = true);
     }
 
     pub(super) fn on_add_offsets_response(&mut self, now_ms: u64, response: &Response) {
         let Response::AddOffsetsToTxn(response) = response else { return };
         let error = Some(ErrorCode::from_code(response.error_code)).filter(|error| !error.is_none());
-        self.on_add_result(now_ms, error, |job| job.is_group_added = true);
+        self.on_add_result(now_ms, error, |active| active.is_group_added = true);
     }
 
     fn on_add_result(
@@ -107,8 +107,8 @@ impl TransactionalProducer {
     ) {
         match error {
             None => {
-                if let Some(job) = &mut self.job {
-                    done(job);
+                if let Some(active) = &mut self.active {
+                    done(active);
                 }
             }
             Some(error) if self.on_coordinator_error(now_ms, error) => {}

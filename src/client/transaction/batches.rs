@@ -3,7 +3,7 @@
 //! The group's offsets are added after all batches are written, because they can depend on the offsets of these
 //! batches.
 
-use super::{ActiveTransaction, GroupOffsets, PartitionWrite, Transaction, TransactionalProducer};
+use super::{ActiveTransaction, TransactionContent, TransactionalProducer, TxnGroupOffsets, TxnPartitionBatches};
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
@@ -14,11 +14,11 @@ impl TransactionalProducer {
     /// # Panics
     /// If another transaction has not ended.
     pub fn begin_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
-        assert!(!self.is_busy(), "one transaction at a time");
+        assert!(!self.has_transaction(), "one transaction at a time");
         batches.keys().for_each(|partition| self.add_topic(&partition.topic));
-        let transaction = Transaction { records: Vec::new(), offsets: None, commits: true };
+        let transaction = TransactionContent { records: Vec::new(), offsets: None, commits: true };
         let (awaits_offsets, are_offsets_committed) = (true, false);
-        self.job = Some(ActiveTransaction {
+        self.active = Some(ActiveTransaction {
             raw_batches: batches,
             awaits_offsets,
             are_offsets_committed,
@@ -29,21 +29,22 @@ impl TransactionalProducer {
     /// The first offset of each batch in the current transaction, when all are written and it waits for
     /// [`set_offsets`](Self::set_offsets).
     pub fn written_offsets(&self) -> Option<BTreeMap<TopicPartition, Vec<i64>>> {
-        let job = self.job.as_ref().filter(|job| job.awaits_offsets)?;
+        let active = self.active.as_ref().filter(|active| active.awaits_offsets)?;
         // Before the first turn the batches are not prepared.
-        let is_split = job.raw_batches.len() == job.parts.len();
-        let is_written = is_split && job.parts.values().all(|part| part.is_written());
-        is_written.then(|| job.parts.iter().map(|(at, part)| (at.clone(), part.base_offsets.clone())).collect())
+        let is_split = active.raw_batches.len() == active.parts.len();
+        let is_written = is_split && active.parts.values().all(|part| part.is_written());
+        is_written.then(|| active.parts.iter().map(|(at, part)| (at.clone(), part.base_offsets.clone())).collect())
     }
 
     /// Sets the group's offsets for the current transaction, which can then end.
     ///
     /// # Panics
     /// If no transaction waits for offsets.
-    pub fn set_offsets(&mut self, offsets: GroupOffsets) {
-        let job = self.job.as_mut().filter(|job| job.awaits_offsets).expect("a transaction waits for offsets");
-        job.awaits_offsets = false;
-        job.transaction.offsets = Some(offsets);
+    pub fn set_offsets(&mut self, offsets: TxnGroupOffsets) {
+        let active =
+            self.active.as_mut().filter(|active| active.awaits_offsets).expect("a transaction waits for offsets");
+        active.awaits_offsets = false;
+        active.transaction.offsets = Some(offsets);
     }
 }
 
@@ -51,7 +52,7 @@ impl TransactionalProducer {
 pub(super) fn stamp_batches(
     raw_batches: &BTreeMap<TopicPartition, Vec<Batch>>,
     (id, epoch): (i64, i16),
-) -> BTreeMap<TopicPartition, PartitionWrite> {
+) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let part = |(partition, batches): (&TopicPartition, &Vec<Batch>)| {
         let mut sequence = 0;
         let stamped = batches.iter().map(|batch| {
@@ -59,7 +60,7 @@ pub(super) fn stamp_batches(
             sequence += batch.header.last_offset_delta + 1;
             of_producer
         });
-        (partition.clone(), PartitionWrite::new(stamped.collect()))
+        (partition.clone(), TxnPartitionBatches::new(stamped.collect()))
     };
     raw_batches.iter().map(part).collect()
 }
@@ -68,7 +69,7 @@ pub(super) fn stamp_batches(
 mod tests {
     use super::*;
     use crate::metadata::topic_name;
-    use crate::transaction::{OffsetAndEpoch, TransactionOptions, TransactionOutcome};
+    use crate::transaction::{OffsetAndEpoch, TransactionOutcome, TxnProducerOptions};
     use crate::{Client, OutgoingRequest, RequestResult};
     use kafka_protocol::messages as m;
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -144,8 +145,8 @@ mod tests {
     }
 
     #[test]
-    fn batches_go_out_several_at_a_time_and_again_from_the_one_that_was_refused() {
-        let options = TransactionOptions {
+    fn batches_are_pipelined_and_resent_from_the_rejected_one() {
+        let options = TxnProducerOptions {
             transactional_id: "copy".to_owned(),
             transaction_timeout_ms: 60_000,
             request_timeout_ms: 1_000,
@@ -153,7 +154,7 @@ mod tests {
         };
         let mut producer = TransactionalProducer::new(options).with_transactions_v1();
         let batch = |number: i64| {
-            let records = (0..3).fold(BatchBuilder::new(), |batch, _| batch.value(number, b"v"));
+            let records = (0..3).fold(BatchBuilder::new(), |batch, _| batch.with_value(number, b"v"));
             records.build().expect("a batch")
         };
         let at = TopicPartition::new("copy", 0);
@@ -170,11 +171,17 @@ mod tests {
             if let Some(written_offsets) = producer.written_offsets() {
                 assert_eq!(written_offsets, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());
                 let positions = [(at.clone(), OffsetAndEpoch { offset: 5, leader_epoch: -1 })].into();
-                let (group, member) = ("copy".to_owned(), String::new());
-                producer.set_offsets(GroupOffsets { group, member, instance: None, generation: -1, positions });
+                let (group, member_id) = ("copy".to_owned(), String::new());
+                producer.set_offsets(TxnGroupOffsets {
+                    group,
+                    member_id,
+                    instance_id: None,
+                    generation: -1,
+                    positions,
+                });
             }
         }
-        assert_eq!((most, broker.log.len(), producer.violation()), (5, 9, None));
+        assert_eq!((most, broker.log.len(), producer.unexpected_error()), (5, 9, None));
         assert_eq!(producer.take_outcome(), Some(TransactionOutcome::Committed(vec![(at, 100)])));
         let index_of = |name: &str| broker.requested.iter().position(|requested| *requested == name);
         assert!(

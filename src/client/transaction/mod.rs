@@ -42,7 +42,7 @@ const IN_FLIGHT_MAX: usize = 5;
 
 /// The options of a transactional producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransactionOptions {
+pub struct TxnProducerOptions {
     /// Its transactional id (`transactional.id`): a new producer with the same id fences the previous one.
     pub transactional_id: String,
     /// How long a transaction may be open before the coordinator aborts it, in milliseconds (`transaction.timeout.ms`).
@@ -55,23 +55,23 @@ pub struct TransactionOptions {
 
 /// The content of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Transaction {
+pub struct TransactionContent {
     /// The records, each with its partition.
     pub records: Vec<ProducerRecord>,
     /// The committed offsets of a group.
-    pub offsets: Option<GroupOffsets>,
+    pub offsets: Option<TxnGroupOffsets>,
     /// Whether it commits; otherwise it aborts.
     pub commits: bool,
 }
 
 /// Committed offsets of a group, from a member of it, or from a client without a membership.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupOffsets {
+pub struct TxnGroupOffsets {
     pub group: String,
     /// The member's id; empty for none.
-    pub member: String,
+    pub member_id: String,
     /// Its `group.instance.id`, if it is a static one.
-    pub instance: Option<String>,
+    pub instance_id: Option<String>,
     /// Its generation, or epoch; −1 for none.
     pub generation: i32,
     /// The next offset of each partition.
@@ -91,7 +91,7 @@ pub enum TransactionOutcome {
 
 /// A partition's part of a transaction: batches that are sent in order.
 #[derive(Debug, Clone)]
-struct PartitionWrite {
+struct TxnPartitionBatches {
     batches: Vec<Batch>,
     not_before_ms: u64,
     /// The number of batches in flight; at most one unless there are many to write.
@@ -102,9 +102,9 @@ struct PartitionWrite {
     base_offsets: Vec<i64>,
 }
 
-impl PartitionWrite {
-    fn new(batches: Vec<Batch>) -> PartitionWrite {
-        PartitionWrite { batches, not_before_ms: 0, in_flight: 0, is_recovering: false, base_offsets: Vec::new() }
+impl TxnPartitionBatches {
+    fn new(batches: Vec<Batch>) -> TxnPartitionBatches {
+        TxnPartitionBatches { batches, not_before_ms: 0, in_flight: 0, is_recovering: false, base_offsets: Vec::new() }
     }
 
     /// Whether every batch was written.
@@ -123,10 +123,10 @@ impl PartitionWrite {
 
 #[derive(Debug, Clone)]
 struct ActiveTransaction {
-    transaction: Transaction,
+    transaction: TransactionContent,
     /// Batches that are written instead of records.
     raw_batches: BTreeMap<TopicPartition, Vec<Batch>>,
-    parts: BTreeMap<TopicPartition, PartitionWrite>,
+    parts: BTreeMap<TopicPartition, TxnPartitionBatches>,
     /// The metadata of committed offsets, by partition.
     commit_metadata: BTreeMap<TopicPartition, String>,
     /// The caller provides the group's offsets after everything is written.
@@ -138,7 +138,7 @@ struct ActiveTransaction {
 }
 
 impl ActiveTransaction {
-    fn new(transaction: Transaction) -> ActiveTransaction {
+    fn new(transaction: TransactionContent) -> ActiveTransaction {
         ActiveTransaction {
             are_offsets_committed: transaction.offsets.is_none(),
             transaction,
@@ -154,7 +154,7 @@ impl ActiveTransaction {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum PendingRequest {
+enum TxnRequestKind {
     Metadata,
     Coordinator,
     ProducerId,
@@ -169,15 +169,15 @@ enum PendingRequest {
 /// A producer that writes records and a group's offsets in transactions, one transaction at a time.
 #[derive(Debug, Clone)]
 pub struct TransactionalProducer {
-    options: TransactionOptions,
+    options: TxnProducerOptions,
     metadata: MetadataCache,
     topics: Vec<String>,
     coordinator: Option<BrokerId>,
     /// The coordinator of the group in the transaction.
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
-    job: Option<ActiveTransaction>,
-    calls: InFlightRequests<PendingRequest>,
+    active: Option<ActiveTransaction>,
+    calls: InFlightRequests<TxnRequestKind>,
     needs_metadata: bool,
     metadata_not_before_ms: u64,
     not_before_ms: u64,
@@ -185,15 +185,15 @@ pub struct TransactionalProducer {
     /// Partitions and groups have to be added to a transaction first.
     adds_partitions: bool,
     /// The reason why the last transaction was aborted.
-    failure: Option<ErrorCode>,
+    abort_reason: Option<ErrorCode>,
     /// A response that no correct cluster returns.
-    violation: Option<ErrorCode>,
+    unexpected_error: Option<ErrorCode>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
 impl TransactionalProducer {
     /// A producer that has not started.
-    pub fn new(options: TransactionOptions) -> TransactionalProducer {
+    pub fn new(options: TxnProducerOptions) -> TransactionalProducer {
         TransactionalProducer {
             options,
             metadata: MetadataCache::default(),
@@ -201,15 +201,15 @@ impl TransactionalProducer {
             coordinator: None,
             group_coordinator: None,
             producer: None,
-            job: None,
+            active: None,
             calls: InFlightRequests::after(0),
             needs_metadata: true,
             metadata_not_before_ms: 0,
             not_before_ms: 0,
             outcome: None,
             adds_partitions: false,
-            failure: None,
-            violation: None,
+            abort_reason: None,
+            unexpected_error: None,
             addresses: Vec::new(),
         }
     }
@@ -218,13 +218,13 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If another transaction has not ended, or a record has no partition.
-    pub fn begin(&mut self, transaction: Transaction) {
-        assert!(self.job.is_none() && self.outcome.is_none(), "one transaction at a time");
+    pub fn begin(&mut self, transaction: TransactionContent) {
+        assert!(self.active.is_none() && self.outcome.is_none(), "one transaction at a time");
         for record in &transaction.records {
             assert!(record.partition.is_some(), "a record of a transaction names its partition");
             self.add_topic(&record.topic);
         }
-        self.job = Some(ActiveTransaction::new(transaction));
+        self.active = Some(ActiveTransaction::new(transaction));
     }
 
     /// Sets the metadata for the committed offset of each of these partitions in the current transaction.
@@ -232,7 +232,7 @@ impl TransactionalProducer {
     /// # Panics
     /// If there is no transaction.
     pub fn set_commit_metadata(&mut self, commit_metadata: BTreeMap<TopicPartition, String>) {
-        self.job.as_mut().expect("a transaction is under way").commit_metadata = commit_metadata;
+        self.active.as_mut().expect("a transaction is in progress").commit_metadata = commit_metadata;
     }
 
     fn add_topic(&mut self, topic: &str) {
@@ -243,8 +243,8 @@ impl TransactionalProducer {
     }
 
     /// Whether a transaction is in progress, or its outcome was not taken yet.
-    pub fn is_busy(&self) -> bool {
-        self.job.is_some() || self.outcome.is_some()
+    pub fn has_transaction(&self) -> bool {
+        self.active.is_some() || self.outcome.is_some()
     }
 
     /// The outcome of the transaction, when it has ended.
@@ -253,20 +253,20 @@ impl TransactionalProducer {
     }
 
     /// The reason why the last transaction was aborted, as Kafka's error.
-    pub fn failure(&self) -> Option<ErrorCode> {
-        self.failure
+    pub fn abort_reason(&self) -> Option<ErrorCode> {
+        self.abort_reason
     }
 
     /// An error that a correct producer never gets from a correct cluster.
-    pub fn violation(&self) -> Option<ErrorCode> {
-        self.violation
+    pub fn unexpected_error(&self) -> Option<ErrorCode> {
+        self.unexpected_error
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
+    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: TxnRequestKind) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
-    fn has_in_flight(&self, kind: &PendingRequest) -> bool {
+    fn has_in_flight(&self, kind: &TxnRequestKind) -> bool {
         self.calls.any(|pending| pending == kind)
     }
 
@@ -284,7 +284,7 @@ impl TransactionalProducer {
             return None;
         }
         match self.coordinator {
-            None if !self.has_in_flight(&PendingRequest::Coordinator) => {
+            None if !self.has_in_flight(&TxnRequestKind::Coordinator) => {
                 let request = FindCoordinatorRequest::default()
                     .with_key_type(TRANSACTION_COORDINATOR)
                     .with_coordinator_keys(vec![self.transactional_id().0]);
@@ -292,10 +292,10 @@ impl TransactionalProducer {
                     output,
                     RequestTarget::Any,
                     Request::FindCoordinator(request),
-                    PendingRequest::Coordinator,
+                    TxnRequestKind::Coordinator,
                 );
             }
-            Some(coordinator) if !self.has_in_flight(&PendingRequest::ProducerId) => {
+            Some(coordinator) if !self.has_in_flight(&TxnRequestKind::ProducerId) => {
                 let request = InitProducerIdRequest::default()
                     .with_transactional_id(Some(self.transactional_id()))
                     .with_transaction_timeout_ms(self.options.transaction_timeout_ms)
@@ -305,7 +305,7 @@ impl TransactionalProducer {
                     output,
                     RequestTarget::Broker(coordinator),
                     Request::InitProducerId(request),
-                    PendingRequest::ProducerId,
+                    TxnRequestKind::ProducerId,
                 );
             }
             _ => {}
@@ -315,30 +315,30 @@ impl TransactionalProducer {
 
     fn advance_transaction(&mut self, now_ms: u64, output: &mut Output) {
         let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
-        let job = self.job.as_mut().expect("there is something to do");
-        if job.parts.is_empty() {
-            job.parts = batch_records(&job.transaction.records, producer);
-            job.parts.extend(batches::stamp_batches(&job.raw_batches, producer));
+        let active = self.active.as_mut().expect("there is something to do");
+        if active.parts.is_empty() {
+            active.parts = batch_records(&active.transaction.records, producer);
+            active.parts.extend(batches::stamp_batches(&active.raw_batches, producer));
         }
-        let is_written = job.parts.values().all(|part| part.is_written());
-        if !is_written && !job.is_ending {
-            if self.adds_partitions && !job.are_partitions_added {
+        let is_written = active.parts.values().all(|part| part.is_written());
+        if !is_written && !active.is_ending {
+            if self.adds_partitions && !active.are_partitions_added {
                 return self.add_partitions_to_txn(now_ms, coordinator, producer, output);
             }
             return self.send_batches(now_ms, output);
         }
-        if job.awaits_offsets && !job.is_ending {
+        if active.awaits_offsets && !active.is_ending {
             return;
         }
-        if !job.are_offsets_committed && !job.is_ending {
-            if self.adds_partitions && !job.is_group_added {
+        if !active.are_offsets_committed && !active.is_ending {
+            if self.adds_partitions && !active.is_group_added {
                 return self.add_offsets_to_txn(now_ms, coordinator, producer, output);
             }
             return self.send_offsets(now_ms, producer, output);
         }
-        job.is_ending = true;
-        let commits = job.transaction.commits;
-        if self.has_in_flight(&PendingRequest::End) {
+        active.is_ending = true;
+        let commits = active.transaction.commits;
+        if self.has_in_flight(&TxnRequestKind::End) {
             return;
         }
         if now_ms < self.not_before_ms {
@@ -349,13 +349,13 @@ impl TransactionalProducer {
             .with_producer_id(ProducerId(producer.0))
             .with_producer_epoch(producer.1)
             .with_committed(commits);
-        self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), PendingRequest::End);
+        self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), TxnRequestKind::End);
     }
 
     fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
-        let job = self.job.as_mut().expect("there is something to do");
+        let active = self.active.as_mut().expect("there is something to do");
         let mut ready = Vec::new();
-        for (partition, part) in &mut job.parts {
+        for (partition, part) in &mut active.parts {
             if part.sendable().is_empty() {
                 continue;
             }
@@ -385,21 +385,21 @@ impl TransactionalProducer {
                 output,
                 RequestTarget::Broker(leader),
                 Request::Produce(request),
-                PendingRequest::Produce(partition),
+                TxnRequestKind::Produce(partition),
             );
         }
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
     fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut Output) {
-        if self.has_in_flight(&PendingRequest::Offsets) || self.has_in_flight(&PendingRequest::GroupCoordinator) {
+        if self.has_in_flight(&TxnRequestKind::Offsets) || self.has_in_flight(&TxnRequestKind::GroupCoordinator) {
             return;
         }
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        let job = self.job.as_ref().expect("there is something to do");
-        let offsets = job.transaction.offsets.as_ref().expect("offsets that are to be told");
+        let active = self.active.as_ref().expect("there is something to do");
+        let offsets = active.transaction.offsets.as_ref().expect("the transaction has offsets");
         let text = |text: &str| StrBytes::from_string(text.to_owned());
         let Some(coordinator) = self.group_coordinator else {
             let request = FindCoordinatorRequest::default()
@@ -409,12 +409,12 @@ impl TransactionalProducer {
                 output,
                 RequestTarget::Any,
                 Request::FindCoordinator(request),
-                PendingRequest::GroupCoordinator,
+                TxnRequestKind::GroupCoordinator,
             );
         };
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in &offsets.positions {
-            let metadata = job.commit_metadata.get(partition).map_or("", String::as_str);
+            let metadata = active.commit_metadata.get(partition).map_or("", String::as_str);
             let part = TxnOffsetCommitRequestPartition::default()
                 .with_partition_index(partition.partition)
                 .with_committed_offset(position.offset)
@@ -431,14 +431,14 @@ impl TransactionalProducer {
             .with_producer_id(ProducerId(producer.0))
             .with_producer_epoch(producer.1)
             .with_generation_id(offsets.generation)
-            .with_member_id(text(&offsets.member))
-            .with_group_instance_id(offsets.instance.as_deref().map(text))
+            .with_member_id(text(&offsets.member_id))
+            .with_group_instance_id(offsets.instance_id.as_deref().map(text))
             .with_topics(topics.into_iter().map(topic).collect());
         self.send_request(
             output,
             RequestTarget::Broker(coordinator),
             Request::TxnOffsetCommit(request),
-            PendingRequest::Offsets,
+            TxnRequestKind::Offsets,
         );
     }
 
@@ -446,9 +446,9 @@ impl TransactionalProducer {
         let Response::TxnOffsetCommit(response) = response else { return };
         let codes = response.topics.iter().flat_map(|topic| &topic.partitions).map(|part| part.error_code);
         let worst = codes.map(ErrorCode::from_code).find(|error| *error != ErrorCode::None);
-        let Some(job) = &mut self.job else { return };
+        let Some(active) = &mut self.active else { return };
         match worst {
-            None => job.are_offsets_committed = true,
+            None => active.are_offsets_committed = true,
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
@@ -463,8 +463,8 @@ impl TransactionalProducer {
                 | ErrorCode::RebalanceInProgress
                 | ErrorCode::TransactionAbortable,
             ) => {
-                job.transaction.commits = false;
-                job.is_ending = true;
+                active.transaction.commits = false;
+                active.is_ending = true;
             }
             Some(ErrorCode::ConcurrentTransactions | ErrorCode::CoordinatorLoadInProgress) => self.back_off(now_ms),
             Some(error) if is_retriable(error) => self.back_off(now_ms),
@@ -473,19 +473,19 @@ impl TransactionalProducer {
     }
 
     fn end(&mut self, outcome: TransactionOutcome) {
-        self.job = None;
+        self.active = None;
         // Requests in flight belong to a transaction that has ended.
         self.calls.pending.retain(|_, pending| {
-            matches!(pending, PendingRequest::Metadata | PendingRequest::Coordinator | PendingRequest::ProducerId)
+            matches!(pending, TxnRequestKind::Metadata | TxnRequestKind::Coordinator | TxnRequestKind::ProducerId)
         });
         self.outcome = Some(outcome);
     }
 
     /// The coordinator has ended this transaction: a new epoch aborts an open one.
     fn fail(&mut self, error: ErrorCode) {
-        let Some(job) = &self.job else { return };
-        let may_be_committed = job.is_ending && job.transaction.commits;
-        self.failure = Some(error);
+        let Some(active) = &self.active else { return };
+        let may_be_committed = active.is_ending && active.transaction.commits;
+        self.abort_reason = Some(error);
         self.producer = None;
         self.end(if may_be_committed { TransactionOutcome::Unknown(error) } else { TransactionOutcome::Aborted });
     }
@@ -511,7 +511,7 @@ impl TransactionalProducer {
         let Response::Produce(response) = response else { return };
         let found = response.responses.first().and_then(|topic| topic.partition_responses.first());
         let Some(result) = found else { return self.retry_write(now_ms, partition) };
-        let Some(part) = self.job.as_mut().and_then(|job| job.parts.get_mut(partition)) else { return };
+        let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) else { return };
         let error = ErrorCode::from_code(result.error_code);
         let is_written = matches!(error, ErrorCode::None | ErrorCode::DuplicateSequenceNumber);
         if part.is_recovering && (is_written || error == ErrorCode::OutOfOrderSequenceNumber) {
@@ -540,14 +540,14 @@ impl TransactionalProducer {
             return self.retry_write(now_ms, partition);
         }
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
-            self.violation.get_or_insert(error);
+            self.unexpected_error.get_or_insert(error);
         }
         self.fail(error);
     }
 
     fn retry_write(&mut self, now_ms: u64, partition: &TopicPartition) {
         let not_before_ms = now_ms + self.options.retry_backoff_ms;
-        if let Some(part) = self.job.as_mut().and_then(|job| job.parts.get_mut(partition)) {
+        if let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) {
             part.in_flight -= 1;
             (part.is_recovering, part.not_before_ms) = (true, not_before_ms);
         }
@@ -561,43 +561,43 @@ impl TransactionalProducer {
         Some(broker)
     }
 
-    fn on_response(&mut self, now_ms: u64, pending: PendingRequest, response: Response) {
+    fn on_response(&mut self, now_ms: u64, pending: TxnRequestKind, response: Response) {
         match (pending, response) {
-            (PendingRequest::Metadata, response) => {
+            (TxnRequestKind::Metadata, response) => {
                 self.addresses.extend(self.metadata.update(&response));
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (PendingRequest::Coordinator, Response::FindCoordinator(response)) => {
+            (TxnRequestKind::Coordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.read_coordinator(&response) {
                     self.coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (PendingRequest::ProducerId, Response::InitProducerId(given)) => {
+            (TxnRequestKind::ProducerId, Response::InitProducerId(given)) => {
                 match ErrorCode::from_code(given.error_code) {
                     ErrorCode::None => self.producer = Some((given.producer_id.0, given.producer_epoch)),
                     error => _ = self.on_coordinator_error(now_ms, error),
                 }
             }
-            (PendingRequest::Produce(partition), response) => self.on_produce_response(now_ms, &partition, &response),
-            (PendingRequest::GroupCoordinator, Response::FindCoordinator(response)) => {
+            (TxnRequestKind::Produce(partition), response) => self.on_produce_response(now_ms, &partition, &response),
+            (TxnRequestKind::GroupCoordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.read_coordinator(&response) {
                     self.group_coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (PendingRequest::AddPartitions, response) => self.on_add_partitions_response(now_ms, &response),
-            (PendingRequest::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
-            (PendingRequest::Offsets, response) => self.on_offsets_response(now_ms, &response),
-            (PendingRequest::End, Response::EndTxn(response)) => match ErrorCode::from_code(response.error_code) {
+            (TxnRequestKind::AddPartitions, response) => self.on_add_partitions_response(now_ms, &response),
+            (TxnRequestKind::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
+            (TxnRequestKind::Offsets, response) => self.on_offsets_response(now_ms, &response),
+            (TxnRequestKind::End, Response::EndTxn(response)) => match ErrorCode::from_code(response.error_code) {
                 ErrorCode::None => {
-                    let Some(job) = &self.job else { return };
-                    let offsets = job.parts.iter().map(|(partition, part)| {
+                    let Some(active) = &self.active else { return };
+                    let offsets = active.parts.iter().map(|(partition, part)| {
                         (partition.clone(), *part.base_offsets.first().expect("it was written before it ended"))
                     });
-                    let outcome = if job.transaction.commits {
+                    let outcome = if active.transaction.commits {
                         TransactionOutcome::Committed(offsets.collect())
                     } else {
                         TransactionOutcome::Aborted
@@ -618,25 +618,25 @@ impl TransactionalProducer {
         }
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: PendingRequest) {
+    fn on_failure(&mut self, now_ms: u64, pending: TxnRequestKind) {
         match pending {
-            PendingRequest::Metadata => {
+            TxnRequestKind::Metadata => {
                 self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            PendingRequest::Coordinator | PendingRequest::GroupCoordinator => self.back_off(now_ms),
-            PendingRequest::Offsets => {
+            TxnRequestKind::Coordinator | TxnRequestKind::GroupCoordinator => self.back_off(now_ms),
+            TxnRequestKind::Offsets => {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
             }
-            PendingRequest::ProducerId
-            | PendingRequest::AddPartitions
-            | PendingRequest::AddOffsets
-            | PendingRequest::End => {
+            TxnRequestKind::ProducerId
+            | TxnRequestKind::AddPartitions
+            | TxnRequestKind::AddOffsets
+            | TxnRequestKind::End => {
                 self.coordinator = None;
                 self.back_off(now_ms);
             }
-            PendingRequest::Produce(partition) => {
+            TxnRequestKind::Produce(partition) => {
                 self.needs_metadata = true;
                 self.retry_write(now_ms, &partition);
             }
@@ -647,14 +647,14 @@ impl TransactionalProducer {
 impl Client for TransactionalProducer {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
-        if self.job.is_some() {
+        if self.active.is_some() {
             self.advance_transaction(now_ms, &mut output);
         }
-        if self.needs_metadata && !self.topics.is_empty() && !self.has_in_flight(&PendingRequest::Metadata) {
+        if self.needs_metadata && !self.topics.is_empty() && !self.has_in_flight(&TxnRequestKind::Metadata) {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::request(Some(&self.topics), false);
-                self.send_request(&mut output, RequestTarget::Any, request, PendingRequest::Metadata);
+                let request = MetadataCache::build_request(Some(&self.topics), false);
+                self.send_request(&mut output, RequestTarget::Any, request, TxnRequestKind::Metadata);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
             }
@@ -672,7 +672,7 @@ impl Client for TransactionalProducer {
 }
 
 /// One batch for each partition, each the first of the producer epoch there.
-fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, PartitionWrite> {
+fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let mut builders: BTreeMap<TopicPartition, BatchBuilder> = BTreeMap::new();
     for record in records {
         let partition = TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
@@ -681,7 +681,7 @@ fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMa
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
     }
     let part = |(partition, builder): (TopicPartition, BatchBuilder)| {
-        (partition, PartitionWrite::new(vec![builder.build().expect("an uncompressed batch")]))
+        (partition, TxnPartitionBatches::new(vec![builder.build().expect("an uncompressed batch")]))
     };
     builders.into_iter().map(part).collect()
 }

@@ -39,11 +39,11 @@ impl ClusterApi for AttachedCluster {
 
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         let (copy, described, addresses, knows_starts) = {
-            let watch = self.inner.observed();
-            let coverage = &watch.poll_status;
+            let observed = self.inner.observed();
+            let coverage = &observed.coverage;
             (
-                watch.observer.clone_for_recording(),
-                coverage.described.clone(),
+                observed.observer.clone_for_recording(),
+                coverage.described_groups.clone(),
                 coverage.addresses.clone(),
                 coverage.knows_start_offsets,
             )
@@ -67,8 +67,8 @@ impl ClusterApi for AttachedCluster {
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
         let mut page = EventPage { last_id: after, ..EventPage::default() };
-        self.inner.wait_until(timeout, |watch| {
-            page = watch.observer.events_after(after);
+        self.inner.wait_until(timeout, |observed| {
+            page = observed.observer.events_after(after);
             page.has_gap || !page.events.is_empty()
         });
         page

@@ -6,14 +6,15 @@
 
 use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
-use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
+use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply, RunLimit, command_docs, complete, parse_line,
+    Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply, RunLimit, command_docs, complete,
+    parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, NewPassword, PredictedEffect, ReadRequest,
-    RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, NewPassword, PredictedEffect,
+    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,7 @@ const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
 pub struct AttachedBackend {
     cluster: AttachedCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleRequests,
+    requests: ConsoleTasks,
     /// When the view was paused, in milliseconds.
     paused_at_ms: Option<u64>,
     /// The age that the last view showed, in seconds.
@@ -34,15 +35,15 @@ pub struct AttachedBackend {
 
 /// The commands. Those that an attached cluster cannot execute come last, with the reason.
 fn offered_commands() -> Vec<CommandDoc> {
-    let (mut here, mut elsewhere) = (Vec::new(), Vec::new());
+    let (mut supported, mut unsupported) = (Vec::new(), Vec::new());
     for doc in command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str())) {
         match parse_line(&doc.example).ok().as_ref().and_then(unsupported_reason) {
-            Some(reason) => elsewhere.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
-            None => here.push(doc),
+            Some(reason) => unsupported.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
+            None => supported.push(doc),
         }
     }
-    here.append(&mut elsewhere);
-    here
+    supported.append(&mut unsupported);
+    supported
 }
 
 impl AttachedBackend {
@@ -51,16 +52,16 @@ impl AttachedBackend {
         AttachedBackend {
             cluster: cluster.clone(),
             commands: offered_commands(),
-            requests: ConsoleRequests::default(),
+            requests: ConsoleTasks::default(),
             paused_at_ms: None,
             shown_age_s: None,
         }
     }
 
     /// The age of the view, in full seconds.
-    fn age_s(&self) -> Option<u64> {
+    fn view_age_s(&self) -> Option<u64> {
         let now_ms = self.cluster.inner.now_ms();
-        let last_response_ms = self.cluster.inner.observed().poll_status.last_response_ms?;
+        let last_response_ms = self.cluster.inner.observed().coverage.last_response_ms?;
         Some(now_ms.saturating_sub(self.paused_at_ms.unwrap_or(last_response_ms)) / 1_000)
     }
 }
@@ -73,14 +74,14 @@ impl Drop for AttachedBackend {
 
 impl ConsoleBackend for AttachedBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        self.shown_age_s = self.age_s();
+        self.shown_age_s = self.view_age_s();
         let now_ms = self.cluster.inner.now_ms();
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
         let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
-        let mut watch = self.cluster.inner.observed();
-        let mut view = watch.view(&effective, now_ms);
-        let last_response_ms = watch.poll_status.last_response_ms.unwrap_or(0);
-        drop(watch);
+        let mut observed = self.cluster.inner.observed();
+        let mut view = observed.view(&effective, now_ms);
+        let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
+        drop(observed);
         let stale_ms =
             if is_paused { now_ms.saturating_sub(view.at_ms) } else { now_ms.saturating_sub(last_response_ms) };
         if is_paused || matches!(view.clock, ClockMode::Live { .. }) && stale_ms >= STALE_MS {
@@ -89,9 +90,9 @@ impl ConsoleBackend for AttachedBackend {
         Arc::new(view)
     }
 
-    fn changed(&mut self) -> ViewChange {
-        let change = self.cluster.inner.observed().observer.change_since_view();
-        let has_aged = self.shown_age_s != self.age_s();
+    fn poll_change(&mut self) -> ViewChange {
+        let change = self.cluster.inner.observed().observer.change_since_last_view();
+        let has_aged = self.shown_age_s != self.view_age_s();
         if has_aged { change.max(ViewChange::Progress) } else { change }
     }
 
@@ -99,7 +100,7 @@ impl ConsoleBackend for AttachedBackend {
         let done = |summary: &str| CommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
-                self.paused_at_ms = Some(self.cluster.inner.observed().observer.moment().at_ms);
+                self.paused_at_ms = Some(self.cluster.inner.observed().observer.time().at_ms);
                 self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
             }
             Ok(Command::Run { far: RunLimit::Unlimited }) => {
@@ -111,12 +112,12 @@ impl ConsoleBackend for AttachedBackend {
                 self.requests.spawn_command(line, move || cluster.execute(command).into_outcome())
             }
             Err(error) => {
-                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), next: String::new() })
+                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), hint: String::new() })
             }
         }
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         self.requests.replies()
     }
 
@@ -125,15 +126,15 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
-        self.cluster.consequence(&parse_line(line).ok()?)
+        self.cluster.predict_effect(&parse_line(line).ok()?)
     }
 
-    fn undo_of(&self, _line: &str) -> Option<String> {
+    fn undo_command(&self, _line: &str) -> Option<String> {
         // Only faults can be undone, and there are none here.
         None
     }
 
-    fn preview(&self, line: &str) -> Option<RequestPreview> {
+    fn preview(&self, line: &str) -> Option<DeletionPreview> {
         self.cluster.preview(&parse_line(line).ok()?)
     }
 
@@ -141,7 +142,7 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.refresh();
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         complete(line, &self.cluster.inner.observed().observer)
     }
 
@@ -157,11 +158,11 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.inner.observed().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
     }
 
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
         self.requests.open_reader(&self.cluster.inner.workload, request)
     }
 
@@ -196,7 +197,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
     }
 
-    fn sql(&self) -> Option<SqlState> {
+    fn sql_state(&self) -> Option<SqlQueryState> {
         self.requests.sql_state()
     }
 }

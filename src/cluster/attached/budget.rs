@@ -8,18 +8,18 @@ const BURST_S: u64 = 3;
 
 /// A token bucket that limits the requests per second to an attached cluster.
 #[derive(Debug, Clone)]
-pub(super) struct RequestBudget {
+pub(super) struct RequestRateLimiter {
     per_second: u64,
     /// What is left, in thousandths of a request.
-    thousandths: u64,
-    at_ms: u64,
+    millitokens: u64,
+    refilled_ms: u64,
 }
 
-impl RequestBudget {
+impl RequestRateLimiter {
     /// A budget of requests per second, at least one.
-    pub(super) fn new(per_second: u32) -> RequestBudget {
+    pub(super) fn new(per_second: u32) -> RequestRateLimiter {
         let per_second = u64::from(per_second.max(1));
-        RequestBudget { per_second, thousandths: per_second * 1_000 * BURST_S, at_ms: 0 }
+        RequestRateLimiter { per_second, millitokens: per_second * 1_000 * BURST_S, refilled_ms: 0 }
     }
 
     /// How many milliseconds of the budget requests take.
@@ -29,19 +29,19 @@ impl RequestBudget {
 
     /// Takes one request from the budget, if one is left.
     pub(super) fn try_acquire(&mut self, now_ms: u64) -> bool {
-        let earned = now_ms.saturating_sub(self.at_ms).saturating_mul(self.per_second);
-        self.thousandths = self.thousandths.saturating_add(earned).min(self.per_second * 1_000 * BURST_S);
-        self.at_ms = self.at_ms.max(now_ms);
-        let has_one = self.thousandths >= 1_000;
+        let earned = now_ms.saturating_sub(self.refilled_ms).saturating_mul(self.per_second);
+        self.millitokens = self.millitokens.saturating_add(earned).min(self.per_second * 1_000 * BURST_S);
+        self.refilled_ms = self.refilled_ms.max(now_ms);
+        let has_one = self.millitokens >= 1_000;
         if has_one {
-            self.thousandths -= 1_000;
+            self.millitokens -= 1_000;
         }
         has_one
     }
 
     /// When the next request is allowed.
     pub(super) fn next_available_ms(&self) -> u64 {
-        self.at_ms + 1_000_u64.saturating_sub(self.thousandths).div_ceil(self.per_second)
+        self.refilled_ms + 1_000_u64.saturating_sub(self.millitokens).div_ceil(self.per_second)
     }
 }
 
@@ -51,8 +51,8 @@ mod tests {
 
     #[test]
     fn the_rate_is_limited_and_allows_a_burst() {
-        let mut budget = RequestBudget::new(20);
-        let taken = |budget: &mut RequestBudget, from_ms: u64, until_ms: u64| {
+        let mut budget = RequestRateLimiter::new(20);
+        let taken = |budget: &mut RequestRateLimiter, from_ms: u64, until_ms: u64| {
             (from_ms..until_ms).flat_map(|at_ms| [at_ms; 5]).filter(|at_ms| budget.try_acquire(*at_ms)).count()
         };
         assert_eq!(taken(&mut budget, 0, 1), 5, "as many as are asked for");

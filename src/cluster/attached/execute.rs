@@ -8,12 +8,12 @@
 use super::handle::AttachedCluster;
 use super::status;
 use kafkarium_admin::Transport;
-use kafkarium_admin::rights::AccessRight;
+use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, Command, ConsumeCommand, ElectCommand, Predicate, ProduceCommand, Reply,
+    BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceCommand, Reply,
     UserCommand, resolve_selector,
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -79,7 +79,7 @@ impl AttachedCluster {
     /// Why changes are not allowed; `None`: they are.
     pub(super) fn read_only_reason(&self) -> Option<String> {
         let options = &self.inner.options;
-        let reason = match self.inner.is_locked {
+        let reason = match self.inner.is_read_only {
             true => "its entry in clusters.toml says so",
             false => "`kafkarium attach --operate` may change it",
         };
@@ -110,24 +110,24 @@ impl AttachedCluster {
     /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
     /// the other.
     pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
-        let Ok(mut remote) = self.transport() else { return };
+        let Ok(mut transport) = self.transport() else { return };
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
-        let request = MetadataCache::request(Some(&[topic.to_owned()]), false);
+        let request = MetadataCache::build_request(Some(&[topic.to_owned()]), false);
         for broker in brokers {
             let is_known =
-                |remote: &mut TcpTransport| match remote.send(RequestTarget::Broker(*broker), request.clone()) {
+                |transport: &mut TcpTransport| match transport.send(RequestTarget::Broker(*broker), request.clone()) {
                     Ok(Response::Metadata(response)) => {
                         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
                         partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= expected
                     }
-                    // A broker that does not answer misleads no client.
+                    // A broker that does not respond gives no client stale metadata.
                     _ => true,
                 };
-            while !is_known(&mut remote) && remote.wait(POLL_INTERVAL) {}
+            while !is_known(&mut transport) && transport.wait(POLL_INTERVAL) {}
         }
     }
 
-    /// Carries out a command, and waits for its result.
+    /// Executes a command, and waits for its result.
     pub fn execute_command(&self, command: Command) -> Reply {
         if let Some(reason) = self.rejection_reason(&command) {
             return Reply::unavailable(reason);
@@ -153,28 +153,28 @@ impl AttachedCluster {
             Command::Pipelines { name, tapping } => self.execute_pipelines(name.as_deref(), tapping),
             Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
                 (reply, ProduceCommand::Records(produce)) => {
-                    self.explain_missing_acl(reply, AccessRight::to_write(&produce.topic), None)
+                    self.explain_missing_acl(reply, RequiredAcl::topic_write(&produce.topic), None)
                 }
                 (reply, _) => reply,
             },
             Command::Consume(command) => match (commands::execute_consume(&mut clients, command), command) {
                 (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
                     reply,
-                    AccessRight::to_read(&consume.topic),
+                    RequiredAcl::topic_read(&consume.topic),
                     consume.membership.group.as_deref(),
                 ),
                 (reply, _) => reply,
             },
             other => match self.transport() {
-                Ok(mut remote) => {
+                Ok(mut transport) => {
                     if other.cancels_all_moves() {
-                        clients.stop_movers();
+                        clients.stop_reassigners();
                     }
-                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut remote) {
-                        rest.into_iter().for_each(|mover| clients.start_mover(mover));
+                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut transport) {
+                        rest.into_iter().for_each(|reassigner| clients.start_reassigner(reassigner));
                         return reply;
                     }
-                    kafkarium_admin::run(other, &mut remote).unwrap_or_else(|| {
+                    kafkarium_admin::run(other, &mut transport).unwrap_or_else(|| {
                         Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
                     })
                 }
@@ -183,48 +183,48 @@ impl AttachedCluster {
         }
     }
 
-    /// Lets a user log in with a password.
+    /// Sets a user's SCRAM password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         match (self.read_only_reason(), self.transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
-            (None, Ok(remote)) => remote.set_password(new, DEFAULT_ITERATIONS),
+            (None, Ok(transport)) => transport.set_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
         }
     }
 
     /// Names the missing right in a failure, if one is missing.
-    fn explain_missing_acl(&self, reply: Reply, of_topic: AccessRight, group: Option<&str>) -> Reply {
+    fn explain_missing_acl(&self, reply: Reply, topic_acl: RequiredAcl, group: Option<&str>) -> Reply {
         match reply {
             Reply::Failed { reason, exit_code, error_code } => {
-                let reason = self.inner.options.access.explain_denial(reason, of_topic, group);
+                let reason = self.inner.options.config.explain_denial(reason, topic_acl, group);
                 Reply::Failed { reason, exit_code, error_code }
             }
             done => done,
         }
     }
 
-    /// Judges a statement while the data that decides it is requested, after the first responses.
-    fn with_predicate_polled(&self, predicate: &Predicate, evaluate: impl FnOnce() -> Reply) -> Reply {
-        let claim = self.inner.observed().watch_predicate(predicate.clone());
+    /// Evaluates a predicate while the poller requests its data, after the first responses.
+    fn with_predicate_polled(&self, predicate: &ClusterPredicate, evaluate: impl FnOnce() -> Reply) -> Reply {
+        let predicate_id = self.inner.observed().watch_predicate(predicate.clone());
         self.wait_for_responses();
         let reply = evaluate();
-        self.inner.observed().unwatch_predicate(claim);
+        self.inner.observed().unwatch_predicate(predicate_id);
         reply
     }
 
     /// Waits until all requests are answered, for [`RESPONSE_TIMEOUT`] at most.
     pub(super) fn wait_for_responses(&self) {
-        self.inner.wait_until(RESPONSE_TIMEOUT, |watch| !watch.poll_status.attached.is_loading);
+        self.inner.wait_until(RESPONSE_TIMEOUT, |observed| !observed.coverage.attached.is_loading);
     }
 
-    fn wait_for_predicate(&self, predicate: &Predicate, within: Duration) -> Reply {
+    fn wait_for_predicate(&self, predicate: &ClusterPredicate, within: Duration) -> Reply {
         let mut last = String::new();
-        let has_come_true = self.inner.wait_until(within, |watch| {
+        let is_satisfied = self.inner.wait_until(within, |watch| {
             let PredicateResult { holds, observed } = predicate.check(&watch.observer);
             last = observed;
             holds
         });
-        match has_come_true {
+        match is_satisfied {
             true => Reply::with_data(format!("{last}."), json!({ "seen": last })),
             false => Reply::timed_out(format!("{predicate} is still false: {last}")),
         }

@@ -10,13 +10,13 @@ use super::poller::{INITIAL_POLL_BROKERS_MAX, Poller};
 use super::remote_state::{BROKER_EPOCH, RemoteState};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::group::classic::Rebalance;
+use kafkarium_engine::group::classic::RebalanceInfo;
 use kafkarium_engine::observe::{
-    BrokerSnapshot, ElectionReason, Event, EventId, EventKind, GroupEvent, LogDetail, QuorumRole,
+    BrokerEvent, BrokerSnapshot, ElectionReason, EventId, EventKind, GroupEvent, LogDetail, QuorumRole,
 };
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::observation::{ClockReading, HostNote, Observer};
-use kafkarium_observer::view::{BrokerState, ClockMode, EventKind as TimelineKind};
+use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
+use kafkarium_observer::view::{BrokerState, ClockMode, TimelineEventKind as TimelineKind};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,18 +26,18 @@ const NOT_LISTED: &str = "the cluster does not name it any more";
 /// A client that was given no port.
 const NO_PORT: u16 = 0;
 
-/// What has been reported to the observer.
+/// Turns the poller's responses into snapshots and events for the observer, and remembers what it has reported.
 #[derive(Debug, Default)]
-pub(super) struct ObserverFeed {
+pub(super) struct PollEventEmitter {
     image: Arc<MetadataImage>,
     /// When the reported metadata was received.
     metadata_ms: Option<u64>,
     /// The reported state of each broker.
     states: BTreeMap<BrokerId, BrokerState>,
     /// The events of brokers that fell silent.
-    silence_events: BTreeMap<BrokerId, EventId>,
+    unresponsive_events: BTreeMap<BrokerId, EventId>,
     /// Brokers that have been silent since the first response of the cluster.
-    pub(super) silent_from_start: BTreeSet<BrokerId>,
+    pub(super) unresponsive_from_start: BTreeSet<BrokerId>,
     controller: Option<(BrokerId, i32)>,
     /// The newest reported rebalance of each group, in milliseconds.
     rebalances: BTreeMap<Arc<str>, u64>,
@@ -64,17 +64,17 @@ fn election_reason(
     }
 }
 
-impl ObserverFeed {
+impl PollEventEmitter {
     /// Reports new responses to the observer.
     pub(super) fn update_observer(&mut self, poller: &mut Poller, observer: &mut Observer, now_ms: u64, wall_ms: i64) {
         let clock = ClockMode::Live { speed_permille: 1_000 };
-        observer.set_time(ClockReading { at_ms: now_ms, wall_ms, clock });
+        observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
         let has_changed = self.report_metadata(poller, observer, now_ms);
         self.report_controller(&poller.remote, observer, now_ms);
         for text in std::mem::take(&mut poller.remote.config_changes) {
-            observer.record_host_event(HostNote {
+            observer.record_host_event(HostEventDescription {
                 kind: TimelineKind::ConfigChanged,
                 text,
                 broker: None,
@@ -140,7 +140,7 @@ impl ObserverFeed {
         let members: Vec<(BrokerId, bool)> = observer.nodes().collect();
         for (id, is_controller_only) in members {
             let member = poller.remote.quorum.as_ref().and_then(|quorum| quorum.members.get(&id));
-            let state = match (poller.silent.get(&id), is_controller_only) {
+            let state = match (poller.unresponsive.get(&id), is_controller_only) {
                 (_, true) => match member.map(|member| member.absent_ms) {
                     Some(Some(_)) => silent("it fetches no metadata"),
                     Some(None) => Some(BrokerState::Running),
@@ -160,16 +160,18 @@ impl ObserverFeed {
                 continue;
             }
             let was_silent = before.is_some_and(BrokerState::is_dead);
-            let last_response_ms =
-                poller.silent.get(&id).map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
+            let last_response_ms = poller
+                .unresponsive
+                .get(&id)
+                .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
             observer.set_events_since(before.and(last_response_ms.or(self.metadata_ms)));
             let event = observer.set_broker_state(id, state.clone(), None);
             if state.is_dead() {
-                self.silence_events.insert(id, event);
-                self.silent_from_start.extend(before.is_none().then_some(id));
+                self.unresponsive_events.insert(id, event);
+                self.unresponsive_from_start.extend(before.is_none().then_some(id));
             } else if was_silent {
-                self.silence_events.remove(&id);
-                self.silent_from_start.remove(&id);
+                self.unresponsive_events.remove(&id);
+                self.unresponsive_from_start.remove(&id);
                 let kind = EventKind::BrokerUnfenced { broker: id };
                 self.emit_event(observer, EventId::HOST, None, kind);
             }
@@ -179,8 +181,8 @@ impl ObserverFeed {
     }
 
     fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<EventId>, kind: EventKind) {
-        let (id, at) = (observer.next_event_id(source), Instant::from_millis(observer.moment().at_ms));
-        observer.apply_event(&Event { id, cause, at, kind });
+        let (id, at) = (observer.next_event_id(source), Instant::from_millis(observer.time().at_ms));
+        observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
     /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new.
@@ -228,8 +230,8 @@ impl ObserverFeed {
     }
 
     /// The event that a broker fell silent, if it did.
-    fn silence_event(&self, broker: &BrokerId) -> Option<EventId> {
-        self.silence_events.get(broker).copied()
+    fn unresponsive_event(&self, broker: &BrokerId) -> Option<EventId> {
+        self.unresponsive_events.get(broker).copied()
     }
 
     /// Reports a partition's new leader, if it has one.
@@ -241,11 +243,12 @@ impl ObserverFeed {
         poller: &Poller,
         observer: &mut Observer,
     ) {
-        let is_silent =
-            |broker: BrokerId| self.silence_events.contains_key(&broker) || poller.silent.contains_key(&broker);
+        let is_silent = |broker: BrokerId| {
+            self.unresponsive_events.contains_key(&broker) || poller.unresponsive.contains_key(&broker)
+        };
         if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
             let reason = election_reason(old, new, is_silent);
-            let cause = old.leader.as_ref().and_then(|leader| self.silence_event(leader));
+            let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event(leader));
             let (leader, leader_epoch) = (new.leader, new.leader_epoch);
             let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
             self.emit_event(observer, EventId::HOST, cause, kind);
@@ -265,7 +268,7 @@ impl ObserverFeed {
         };
         if !same(&old.isr, &new.isr) {
             let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
-            let cause = left.into_iter().find_map(|broker| self.silence_event(broker));
+            let cause = left.into_iter().find_map(|broker| self.unresponsive_event(broker));
             let (isr, elr, shrunk) = (new.isr.clone(), new.elr.clone(), new.isr.len() < old.isr.len());
             self.emit_event(observer, EventId::HOST, cause, EventKind::IsrChanged { partition, isr, elr, shrunk });
         }
@@ -297,7 +300,7 @@ impl ObserverFeed {
         for (name, group) in remote.groups.get(&broker).into_iter().flatten() {
             let reported_ms = self.rebalances.get(name).copied().unwrap_or(0);
             let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
-            for Rebalance { at, cause, .. } in new {
+            for RebalanceInfo { at, cause, .. } in new {
                 observer.set_events_since(group.before_rebalance_ms);
                 let event = GroupEvent::Rebalancing {
                     group: name.to_string(),
@@ -305,7 +308,7 @@ impl ObserverFeed {
                     cause: cause.clone(),
                 };
                 let id = observer.next_event_id(broker);
-                observer.apply_event(&Event { id, cause: None, at: *at, kind: EventKind::Group(event) });
+                observer.apply_event(&BrokerEvent { id, cause: None, at: *at, kind: EventKind::Group(event) });
                 observer.set_events_since(None);
                 self.rebalances.insert(Arc::clone(name), at.as_millis());
             }

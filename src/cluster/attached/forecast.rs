@@ -4,45 +4,45 @@
 //!
 //! Not here: predictions from known data (`observation::forecast`).
 
-use super::handle::{AttachedCluster, ObservedCluster};
+use super::handle::{AttachedCluster, AttachedState};
 use kafkarium_command::{Command, GroupCommand, TopicCommand};
-use kafkarium_observer::view::{PredictedEffect, Severity};
+use kafkarium_observer::view::{EffectSeverity, PredictedEffect};
 
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
-    pub(super) fn consequence(&self, command: &Command) -> Option<PredictedEffect> {
+    pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedEffect> {
         if let Some(reason) = self.rejection_reason(command) {
-            return Some(PredictedEffect { severity: Severity::Refused, text: format!("{reason}.") });
+            return Some(PredictedEffect { severity: EffectSeverity::Refused, text: format!("{reason}.") });
         }
-        let watch = self.inner.observed();
-        match watch.unknown_data_warning(command) {
+        let observed = self.inner.observed();
+        match observed.unknown_data_warning(command) {
             Some((severity, text)) => Some(PredictedEffect { severity, text }),
-            None => watch.observer.predict_effect(command),
+            None => observed.observer.predict_effect(command),
         }
     }
 }
 
-impl ObservedCluster {
+impl AttachedState {
     /// The warning for a command that concerns unknown data.
-    fn unknown_data_warning(&self, command: &Command) -> Option<(Severity, String)> {
+    fn unknown_data_warning(&self, command: &Command) -> Option<(EffectSeverity, String)> {
         match command {
             command if command.may_expire_records() => {
                 let text = "The cluster then deletes records beyond the new limit. Nothing restores them.";
-                Some((Severity::Severe, text.to_owned()))
+                Some((EffectSeverity::Severe, text.to_owned()))
             }
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
             Command::Topic(
                 TopicCommand::Delete { name }
                 | TopicCommand::Alter { name, .. }
                 | TopicCommand::DeleteRecords { partition: kafkarium_command::PartitionArg { topic: name, .. }, .. },
-            ) if !self.poll_status.knows_topics => {
-                Some((Severity::Notice, format!("Whether there is a topic {name} is not known yet.")))
+            ) if !self.coverage.knows_topics => {
+                Some((EffectSeverity::Notice, format!("Whether there is a topic {name} is not known yet.")))
             }
             _ => None,
         }
     }
 
-    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(Severity, String)> {
+    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(EffectSeverity, String)> {
         let (name, effect) = match command {
             GroupCommand::Delete { name } => (name, "is removed"),
             GroupCommand::Reset { name, .. } => (name, "is overwritten"),
@@ -50,12 +50,12 @@ impl ObservedCluster {
         };
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
         match is_listed {
-            false if !self.poll_status.knows_groups => Some((
-                Severity::Notice,
+            false if !self.coverage.knows_groups => Some((
+                EffectSeverity::Notice,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),
-            true if !self.poll_status.committed.contains(name.as_str()) => Some((
-                Severity::Severe,
+            true if !self.coverage.groups_with_offsets.contains(name.as_str()) => Some((
+                EffectSeverity::Severe,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),
             _ => None,

@@ -1,23 +1,23 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
-use super::feed::ObserverFeed;
+use super::feed::PollEventEmitter;
 use super::poller::{PollScope, Poller, WatchedPredicate};
-use super::remote_state::{GroupKind, MIN_ISR, RemoteBroker};
+use super::remote_state::{GroupProtocolKind, MIN_ISR, RemoteBroker};
+use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::Reassigner;
-use kafkarium_admin::rights::AccessRight;
 use kafkarium_client::{RequestError, RequestErrorKind};
-use kafkarium_command::Predicate;
+use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_net::address::{Address, format_host_port};
+use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::Recorder;
-use kafkarium_observer::observation::{GroupLag, HostNote, Observer, ObserverConfig};
+use kafkarium_observer::observation::recorder::StateRecorder;
+use kafkarium_observer::observation::{GroupLag, HostEventDescription, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    AttachedStatus, Capabilities, ClusterView, DataKind, EventKind, GroupState, GroupsView, SettingSource,
-    TopicSetting, TopicsView, ViewRequest,
+    AttachedClusterStatus, ClusterDataKind, ClusterView, GroupState, GroupsView, HostCapabilities, SettingSource,
+    TimelineEventKind, TopicSetting, TopicsView, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::Workload;
@@ -43,29 +43,29 @@ const MIN_SESSION_MS: u64 = 6_000;
 #[derive(Debug, Clone)]
 pub struct AttachOptions {
     /// How it is reached, and whether its entry in `clusters.toml` forbids every change.
-    pub access: ConnectionConfig,
+    pub config: ConnectionConfig,
     /// What the cluster is called here; empty: the first of its addresses.
     pub name: String,
     /// At most this many requests per second are sent to observe it.
-    pub budget: u32,
+    pub requests_per_s: u32,
     /// Whether commands may change it, unless that is forbidden.
     pub may_change: bool,
 }
 
 /// Which data the poller has received so far, and other state that the observer does not hold.
 #[derive(Default)]
-pub(super) struct PollStatus {
-    /// How the cluster is seen.
-    pub(super) attached: AttachedStatus,
+pub(super) struct PollCoverage {
+    /// The connection status that the console shows.
+    pub(super) attached: AttachedClusterStatus,
     /// The right that would show a part that is missing.
-    pub(super) missing_rights: BTreeMap<DataKind, AccessRight>,
+    pub(super) missing_rights: BTreeMap<ClusterDataKind, RequiredAcl>,
     /// When a broker last answered.
     pub(super) last_response_ms: Option<u64>,
     settings: BTreeMap<String, Arc<[TopicSetting]>>,
     /// Groups whose members are known.
-    pub(super) described: BTreeSet<Arc<str>>,
+    pub(super) described_groups: BTreeSet<Arc<str>>,
     /// Groups whose committed offsets are known, or that have none.
-    pub(super) committed: BTreeSet<Arc<str>>,
+    pub(super) groups_with_offsets: BTreeSet<Arc<str>>,
     /// Every coordinator has listed its groups since groups came into view.
     pub(super) knows_groups: bool,
     /// A broker has returned the list of topics.
@@ -77,7 +77,7 @@ pub(super) struct PollStatus {
     /// Topics in view whose log sizes are not known.
     unsized_topics: BTreeSet<String>,
     /// How many requests were sent.
-    pub(super) sent: u64,
+    pub(super) request_count: u64,
     /// Every broker in the metadata has answered once, or counts as silent.
     pub(super) is_complete: bool,
     /// Every address has failed: no broker answers there, or none accepts us.
@@ -85,12 +85,12 @@ pub(super) struct PollStatus {
 }
 
 /// The observer, its recorded past, and which data is wanted next.
-pub(super) struct ObservedCluster {
+pub(super) struct AttachedState {
     servers: String,
     pub(super) observer: Observer,
-    recorder: Recorder,
-    feed: ObserverFeed,
-    pub(super) poll_status: PollStatus,
+    recorder: StateRecorder,
+    feed: PollEventEmitter,
+    pub(super) coverage: PollCoverage,
     scope: PollScope,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
@@ -102,30 +102,30 @@ pub(super) struct ObservedCluster {
     pub(super) previewed_group: Option<Arc<str>>,
     /// Everything in view has to be requested at once.
     needs_refresh: bool,
-    /// Statements that callers wait for: their data is requested, in view or not.
+    /// Predicates that callers wait for: their data is requested, in view or not.
     predicates: Vec<WatchedPredicate>,
     last_predicate_id: u64,
 }
 
-pub(super) struct AttachedInner {
+pub(super) struct AttachedShared {
     pub(super) options: AttachOptions,
     /// The entry in `clusters.toml` forbids every change.
-    pub(super) is_locked: bool,
+    pub(super) is_read_only: bool,
     pub(super) workload: Workload,
-    observed: Mutex<ObservedCluster>,
+    observed: Mutex<AttachedState>,
     /// Wakes callers that wait for new data, which arrives every [`UPDATE_INTERVAL`].
     updated: Condvar,
     started_at: Instant,
     runtime: Option<Runtime>,
 }
 
-impl AttachedInner {
-    pub(super) fn observed(&self) -> MutexGuard<'_, ObservedCluster> {
+impl AttachedShared {
+    pub(super) fn observed(&self) -> MutexGuard<'_, AttachedState> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until a condition on the view holds, for `limit` at most. Returns whether it does.
-    pub(super) fn wait_until(&self, limit: Duration, mut condition: impl FnMut(&mut ObservedCluster) -> bool) -> bool {
+    pub(super) fn wait_until(&self, limit: Duration, mut condition: impl FnMut(&mut AttachedState) -> bool) -> bool {
         let waited = self.updated.wait_timeout_while(self.observed(), limit, |observed| !condition(observed));
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
@@ -135,7 +135,7 @@ impl AttachedInner {
     }
 }
 
-impl Drop for AttachedInner {
+impl Drop for AttachedShared {
     fn drop(&mut self) {
         self.workload.shut_down();
         // The last handle may go in a task of the runtime itself.
@@ -148,15 +148,16 @@ impl Drop for AttachedInner {
 /// A handle to an existing Kafka cluster that is observed and operated through client requests.
 #[derive(Clone)]
 pub struct AttachedCluster {
-    pub(super) inner: Arc<AttachedInner>,
+    pub(super) inner: Arc<AttachedShared>,
 }
 
-fn observer_setup(options: &AttachOptions) -> ObserverConfig {
-    let can = Capabilities { pause: true, recall: true, refresh: true, sql: true, ..Capabilities::default() };
+fn observer_config(options: &AttachOptions) -> ObserverConfig {
+    let capabilities =
+        HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
     ObserverConfig {
         name: options.name.clone(),
-        bootstrap_servers: options.access.bootstrap_servers(),
-        can,
+        bootstrap_servers: options.config.bootstrap_servers(),
+        can: capabilities,
         quit_loses: None,
         utc_offset_s: 0,
         // The settings that a broker returns replace these.
@@ -171,32 +172,32 @@ impl AttachedCluster {
     /// # Errors
     /// If the operating system gives no threads.
     pub fn open(options: AttachOptions) -> io::Result<AttachedCluster> {
-        let first = options.access.addresses.first().map(Address::to_string).unwrap_or_default();
+        let first = options.config.addresses.first().map(BrokerAddress::to_string).unwrap_or_default();
         let name = if options.name.is_empty() { first } else { options.name.clone() };
-        let is_locked = options.access.is_read_only;
-        let may_change = options.may_change && !is_locked;
-        let access = ConnectionConfig { is_read_only: !may_change, ..options.access };
-        let options = AttachOptions { access, name, may_change, ..options };
+        let is_read_only = options.config.is_read_only;
+        let may_change = options.may_change && !is_read_only;
+        let config = ConnectionConfig { is_read_only: !may_change, ..options.config };
+        let options = AttachOptions { config, name, may_change, ..options };
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            ClientDriver::open(Poller::new(options.budget), options.access.clone())
+            TcpDriver::open(Poller::new(options.requests_per_s), options.config.clone())
         };
-        let observed = ObservedCluster {
-            servers: options.access.bootstrap_servers(),
-            observer: Observer::for_attached(observer_setup(&options)),
-            recorder: Recorder::default(),
-            feed: ObserverFeed::default(),
-            poll_status: PollStatus {
-                attached: AttachedStatus {
+        let observed = AttachedState {
+            servers: options.config.bootstrap_servers(),
+            observer: Observer::for_attached(observer_config(&options)),
+            recorder: StateRecorder::default(),
+            feed: PollEventEmitter::default(),
+            coverage: PollCoverage {
+                attached: AttachedClusterStatus {
                     may_change,
-                    is_locked,
-                    is_insecure: options.access.is_insecure(),
-                    needs_config: options.access.tls.is_some() || options.access.account.is_some(),
-                    ..AttachedStatus::default()
+                    is_locked: is_read_only,
+                    is_insecure: options.config.is_insecure(),
+                    needs_config: options.config.tls.is_some() || options.config.account.is_some(),
+                    ..AttachedClusterStatus::default()
                 },
-                ..PollStatus::default()
+                ..PollCoverage::default()
             },
             scope: PollScope::default(),
             sorts_by_lag: false,
@@ -207,10 +208,10 @@ impl AttachedCluster {
             predicates: Vec::new(),
             last_predicate_id: 0,
         };
-        let inner = Arc::new(AttachedInner {
-            workload: Workload::with_config(handle.clone(), options.access.clone(), MIN_SESSION_MS),
+        let inner = Arc::new(AttachedShared {
+            workload: Workload::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
             options,
-            is_locked,
+            is_read_only,
             observed: Mutex::new(observed),
             updated: Condvar::new(),
             started_at: Instant::now(),
@@ -219,7 +220,7 @@ impl AttachedCluster {
         handle.spawn(poll_loop(Arc::downgrade(&inner), driver));
         if may_change {
             // The program that started moves may have ended before them.
-            (&inner.workload).start_mover(Reassigner::watch_only());
+            (&inner.workload).start_reassigner(Reassigner::watch_only());
         }
         Ok(AttachedCluster { inner })
     }
@@ -228,28 +229,28 @@ impl AttachedCluster {
     pub fn refresh(&self) {
         let mut observed = self.inner.observed();
         observed.needs_refresh = true;
-        observed.poll_status.attached.is_loading = true;
+        observed.coverage.attached.is_loading = true;
     }
 
     /// Waits until every broker in the metadata has answered once or counts as silent, for `limit` at most. Returns false if none has answered.
     pub fn wait_for_brokers(&self, limit: Duration) -> bool {
         let started_at = Instant::now();
         self.inner.wait_until(limit, |observed| {
-            observed.poll_status.is_complete
-                || observed.poll_status.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT
+            observed.coverage.is_complete
+                || observed.coverage.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT
         });
-        self.inner.observed().poll_status.last_response_ms.is_some()
+        self.inner.observed().coverage.last_response_ms.is_some()
     }
 
     /// A client for any request.
     pub(super) fn transport(&self) -> io::Result<TcpTransport> {
         let options = &self.inner.options;
-        Ok(TcpTransport::open(options.access.clone())?.with_changes_allowed(options.may_change))
+        Ok(TcpTransport::open(options.config.clone())?.with_changes_allowed(options.may_change))
     }
 }
 
 /// Observes the cluster until its last handle is dropped.
-async fn poll_loop(inner: Weak<AttachedInner>, mut driver: ClientDriver<Poller>) {
+async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
     let mut updated_at = None::<Instant>;
     loop {
         {
@@ -272,18 +273,18 @@ async fn poll_loop(inner: Weak<AttachedInner>, mut driver: ClientDriver<Poller>)
         }
         driver.step(UPDATE_INTERVAL).await;
     }
-    driver.finish().await;
+    driver.flush_and_close().await;
 }
 
-impl ObservedCluster {
-    /// Takes in new responses, and the results of our own loads.
+impl AttachedState {
+    /// Applies new responses, and the results of our own loads.
     fn update(&mut self, poller: &mut Poller, workload: &Workload, now_ms: u64) {
-        poller.remote.set_generations(&workload.generations());
+        poller.remote.set_generations(&workload.group_generations());
         self.feed.update_observer(poller, &mut self.observer, now_ms, wall_ms());
         if workload.take_throttles_cleared() {
             let text = "throttles that an earlier move had left are removed".to_owned();
-            self.observer.record_host_event(HostNote {
-                kind: EventKind::ConfigChanged,
+            self.observer.record_host_event(HostEventDescription {
+                kind: TimelineEventKind::ConfigChanged,
                 text,
                 broker: None,
                 cause: None,
@@ -292,57 +293,56 @@ impl ObservedCluster {
         }
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
-            self.observer.set_ledger(workload.ledger());
+            self.observer.set_ledger(workload.ledger_report());
         }
         deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
         self.recorder.record(&self.observer);
         let scope = self.poll_scope(now_ms);
-        let (remote, poll_status) = (&poller.remote, &mut self.poll_status);
-        poll_status.last_response_ms =
-            poller.responding.values().copied().chain(remote.metadata_ms).max().or(poll_status.last_response_ms);
-        poll_status.sent = poller.sent;
-        poll_status.attached.is_loading = !poller.is_settled(&scope);
-        poll_status.attached.missing = remote.unavailable.values().cloned().collect();
-        poll_status.missing_rights.clone_from(&remote.missing_rights);
-        poll_status.attached.silent_from_start = self.feed.silent_from_start.iter().copied().collect();
-        let is_silent =
-            poll_status.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        let (remote, coverage) = (&poller.remote, &mut self.coverage);
+        coverage.last_response_ms =
+            poller.responding.values().copied().chain(remote.metadata_ms).max().or(coverage.last_response_ms);
+        coverage.request_count = poller.request_count;
+        coverage.attached.is_loading = !poller.has_polled_scope(&scope);
+        coverage.attached.missing = remote.unavailable.values().cloned().collect();
+        coverage.missing_rights.clone_from(&remote.missing_rights);
+        coverage.attached.silent_from_start = self.feed.unresponsive_from_start.iter().copied().collect();
+        let is_silent = coverage.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
         let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
-        poll_status.attached.is_login_refused =
+        coverage.attached.is_login_refused =
             errors.iter().any(|(_, error)| error.kind == RequestErrorKind::Authentication);
-        poll_status.attached.connection_errors =
+        coverage.attached.connection_errors =
             errors.into_iter().map(|(address, error)| (address, error.message)).collect();
-        let is_known = |id: &_| poller.responding.contains_key(id) || poller.silent.contains_key(id);
-        poll_status.is_complete = remote.metadata_ms.is_some()
+        let is_known = |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
+        coverage.is_complete = remote.metadata_ms.is_some()
             && remote.nodes.keys().all(is_known)
-            && (remote.quorum.is_some() || remote.unavailable.contains_key(&DataKind::Quorum))
-            && (remote.reassignment_count.is_some() || remote.unavailable.contains_key(&DataKind::Reassignments));
-        poll_status.is_unreachable = poll_status.last_response_ms.is_none() && poller.is_unreachable();
-        poll_status.settings.clone_from(&remote.settings);
+            && (remote.quorum.is_some() || remote.unavailable.contains_key(&ClusterDataKind::Quorum))
+            && (remote.reassignment_count.is_some()
+                || remote.unavailable.contains_key(&ClusterDataKind::Reassignments));
+        coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
+        coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
-        poll_status.described = groups.map(|(name, _)| Arc::clone(name)).collect();
+        coverage.described_groups = groups.map(|(name, _)| Arc::clone(name)).collect();
         let groups = remote
             .groups
             .values()
             .flatten()
-            .filter(|(_, group)| group.offsets_ms.is_some() || group.kind == GroupKind::Other);
-        poll_status.committed = groups.map(|(name, _)| Arc::clone(name)).collect();
-        (poll_status.knows_groups, poll_status.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
+            .filter(|(_, group)| group.offsets_ms.is_some() || group.kind == GroupProtocolKind::Other);
+        coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
+        (coverage.knows_groups, coverage.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
         if self.polls_everything {
             let address = |(id, node): (&BrokerId, &RemoteBroker)| (*id, format_host_port(&node.host, node.port));
-            poll_status.addresses = remote.nodes.iter().map(address).collect();
-            poll_status.knows_start_offsets = remote.knows_start_offsets();
+            coverage.addresses = remote.nodes.iter().map(address).collect();
+            coverage.knows_start_offsets = remote.knows_start_offsets();
         }
-        poll_status.unsized_topics =
-            self.scope.topics.iter().filter(|name| !remote.knows_sizes(name)).cloned().collect();
+        coverage.unsized_topics = self.scope.topics.iter().filter(|name| !remote.knows_sizes(name)).cloned().collect();
     }
 
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
-    pub(super) fn watch_predicate(&mut self, predicate: Predicate) -> u64 {
+    pub(super) fn watch_predicate(&mut self, predicate: ClusterPredicate) -> u64 {
         self.last_predicate_id += 1;
         self.predicates.push(WatchedPredicate { id: self.last_predicate_id, predicate });
         // No response has arrived since.
-        self.poll_status.attached.is_loading = true;
+        self.coverage.attached.is_loading = true;
         self.last_predicate_id
     }
 
@@ -386,9 +386,9 @@ impl ObservedCluster {
                 groups.sort();
             }
         }
-        let beyond = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
+        let offscreen = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
         let offscreen_groups: Vec<Arc<str>> =
-            beyond.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
+            offscreen.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
         let ends = match offscreen_groups.is_empty() {
             true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
             // The greatest lag follows only from the ends of all logs.
@@ -424,14 +424,14 @@ impl ObservedCluster {
         view.topics.iter_mut().for_each(|topics| self.mask_unknown_topics(topics));
         if let Some(xray) = &mut view.partition_detail {
             // If the cluster does not return `min.insync.replicas`, it counts as 0.
-            let settings = self.poll_status.settings.get(&*xray.name.topic);
-            let least = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
-            let least = least.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
-            xray.min_isr = u32::try_from(least.min(xray.replicas.len())).unwrap_or(0);
+            let settings = self.coverage.settings.get(&*xray.name.topic);
+            let min_isr = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
+            let min_isr = min_isr.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
+            xray.min_isr = u32::try_from(min_isr.min(xray.replicas.len())).unwrap_or(0);
         }
         let last_response_age_ms =
-            self.poll_status.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
-        view.host.attached = Some(AttachedStatus { last_response_age_ms, ..self.poll_status.attached.clone() });
+            self.coverage.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
+        view.host.attached = Some(AttachedClusterStatus { last_response_age_ms, ..self.coverage.attached.clone() });
         view
     }
 
@@ -466,33 +466,34 @@ impl ObservedCluster {
             predicates: Vec::new(),
         };
         // What is requested from now on is not answered yet.
-        self.poll_status.attached.is_loading |= self.scope != scope;
+        self.coverage.attached.is_loading |= self.scope != scope;
         self.scope = scope;
     }
 
     /// Removes unknown values of groups, which would show as zeros.
     fn mask_unknown_groups(&self, groups: &mut GroupsView, is_present: bool) {
-        let is_denied = |part| self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == part);
-        let is_available = !is_denied(DataKind::Groups) && !is_denied(DataKind::Offsets);
+        let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
+        let is_available = !is_denied(ClusterDataKind::Groups) && !is_denied(ClusterDataKind::Offsets);
         for row in &mut groups.rows {
             if is_present {
-                let has_offsets = self.poll_status.committed.contains(&row.name);
+                let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
                 let lag = if has_offsets { self.observer.group_lag(&row.name) } else { GroupLag::Pending };
                 row.lag = if let GroupLag::Records(records) = lag { Some(records) } else { None };
                 row.is_lag_awaited = lag == GroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
             }
-            row.members = row.members.filter(|_| self.poll_status.described.contains(&row.name));
+            row.members = row.members.filter(|_| self.coverage.described_groups.contains(&row.name));
         }
     }
 
     /// Removes unknown values of topics, and adds the settings that the cluster returns.
     fn mask_unknown_topics(&self, topics: &mut TopicsView) {
-        let has_sizes = !self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == DataKind::Sizes);
-        let is_sized = |name: &str| has_sizes && !self.poll_status.unsized_topics.contains(name);
+        let has_sizes =
+            !self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == ClusterDataKind::Sizes);
+        let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);
         let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
         for row in topics.rows.iter_mut().chain(details) {
             row.bytes = row.bytes.filter(|_| is_sized(&row.name));
-            let settings = self.poll_status.settings.get(&*row.name);
+            let settings = self.coverage.settings.get(&*row.name);
             row.has_settings = settings.is_some();
             let own = settings.into_iter().flat_map(|settings| settings.iter());
             let own = own.filter(|setting| setting.set_by == SettingSource::Topic).count();
@@ -502,7 +503,7 @@ impl ObservedCluster {
         topics.own.bytes = topics.own.bytes.filter(|_| all);
         topics.internal.bytes = topics.internal.bytes.filter(|_| all);
         if let Some(detail) = &mut topics.detail {
-            detail.settings = match self.poll_status.settings.get(&*detail.row.name) {
+            detail.settings = match self.coverage.settings.get(&*detail.row.name) {
                 Some(settings) => settings.to_vec(),
                 None => Vec::new(),
             };
@@ -513,7 +514,7 @@ impl ObservedCluster {
 /// The brokers that do not answer, and why.
 fn unresponsive_brokers(poller: &Poller, servers: &str) -> Vec<(String, RequestError)> {
     let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::RemoteBroker)| {
-        let silence = poller.silent.get(id)?;
+        let silence = poller.unresponsive.get(id)?;
         Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
     };
     let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();

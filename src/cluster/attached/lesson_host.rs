@@ -8,12 +8,13 @@
 
 use crate::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
 use crate::player::{LessonHost, is_same_output};
-use kafkarium_command::predicate::{Comparison, GroupMetric, PartitionMetric, PredicateResult};
+use kafkarium_command::predicate::{ComparisonOp, GroupMetric, PartitionMetric, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, Command, ConsumeCommand, GroupCommand, Predicate, ProduceCommand, Reply, TopicCommand, parse_line,
+    BrokerSelector, ClusterPredicate, Command, ConsumeCommand, GroupCommand, ProduceCommand, Reply, TopicCommand,
+    parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::lesson_model::{Lesson, LessonLine, LineAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonLine, LessonLineAction};
 use kafkarium_observer::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -40,7 +41,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What can be done to a broker's machine: the `{verb}` of a node command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum NodeAction {
+enum BrokerNodeAction {
     Kill,
     Stop,
     Suspend,
@@ -48,26 +49,26 @@ enum NodeAction {
     Start,
 }
 
-impl NodeAction {
+impl BrokerNodeAction {
     fn verb(self) -> &'static str {
         match self {
-            NodeAction::Kill => "kill",
-            NodeAction::Stop => "stop",
-            NodeAction::Suspend => "suspend",
-            NodeAction::Resume => "resume",
-            NodeAction::Start => "start",
+            BrokerNodeAction::Kill => "kill",
+            BrokerNodeAction::Stop => "stop",
+            BrokerNodeAction::Suspend => "suspend",
+            BrokerNodeAction::Resume => "resume",
+            BrokerNodeAction::Start => "start",
         }
     }
 
     /// What a command does to machines, and whose; `None`: it does nothing to any.
-    fn from_command(command: &Command) -> Option<(&'static [NodeAction], &BrokerSelector)> {
+    fn from_command(command: &Command) -> Option<(&'static [BrokerNodeAction], &BrokerSelector)> {
         Some(match command {
-            Command::Kill { who } => (&[NodeAction::Kill], who),
-            Command::Stop { who } => (&[NodeAction::Stop], who),
-            Command::Suspend { who } => (&[NodeAction::Suspend], who),
-            Command::Resume { who } => (&[NodeAction::Resume], who),
-            Command::Start { who } => (&[NodeAction::Start], who),
-            Command::Restart { who } => (&[NodeAction::Stop, NodeAction::Start], who),
+            Command::Kill { who } => (&[BrokerNodeAction::Kill], who),
+            Command::Stop { who } => (&[BrokerNodeAction::Stop], who),
+            Command::Suspend { who } => (&[BrokerNodeAction::Suspend], who),
+            Command::Resume { who } => (&[BrokerNodeAction::Resume], who),
+            Command::Start { who } => (&[BrokerNodeAction::Start], who),
+            Command::Restart { who } => (&[BrokerNodeAction::Stop, BrokerNodeAction::Start], who),
             _ => return None,
         })
     }
@@ -76,28 +77,28 @@ impl NodeAction {
 /// A shell command that acts on a machine of the cluster. `{verb}` in it becomes `kill`, `stop`, `suspend`, `resume` or `start`, and `{id}` the broker. It ends
 /// when that is done, with 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeCommand(String);
+pub struct NodeShellCommand(String);
 
-impl FromStr for NodeCommand {
+impl FromStr for NodeShellCommand {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<NodeCommand, String> {
+    fn from_str(text: &str) -> Result<NodeShellCommand, String> {
         match ["{verb}", "{id}"].into_iter().find(|part| !text.contains(part)) {
             Some(missing) => Err(format!("it has no {missing}: write it as in 'ssh kafka-{{id}} node {{verb}}'")),
-            None => Ok(NodeCommand(text.to_owned())),
+            None => Ok(NodeShellCommand(text.to_owned())),
         }
     }
 }
 
-impl fmt::Display for NodeCommand {
+impl fmt::Display for NodeShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl NodeCommand {
-    /// Does it, and waits for its end.
-    fn run(&self, action: NodeAction, broker: BrokerId) -> Result<(), String> {
+impl NodeShellCommand {
+    /// Runs the command for an action on a broker, and waits until it exits.
+    fn run(&self, action: BrokerNodeAction, broker: BrokerId) -> Result<(), String> {
         let line = self.0.replace("{verb}", action.verb()).replace("{id}", &broker.to_string());
         let run = process::Command::new("sh").args(["-c", &line]).stdin(Stdio::null()).stdout(Stdio::null()).output();
         let output = run.map_err(|error| format!("`{line}`: {error}"))?;
@@ -119,15 +120,15 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
         return Some(format!("its brokers have {setting}"));
     }
     let cannot = |command: &Command| {
-        let reason = match NodeAction::from_command(command) {
+        let reason = match BrokerNodeAction::from_command(command) {
             Some(_) if has_nodes => return None,
             Some(_) => "--node-command has to say how that is done to its machines",
             None => unsupported_reason(command)?,
         };
         Some(format!("`{command}`: {reason}"))
     };
-    let step = lesson.lines().find_map(|line| match &line.action {
-        LineAction::Command(command) => cannot(command),
+    let step = lesson.command_lines().find_map(|line| match &line.action {
+        LessonLineAction::Command(command) => cannot(command),
         _ => None,
     });
     let needs = usize::from(lesson.brokers);
@@ -138,10 +139,10 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
 pub struct AttachedLessonHost {
     cluster: AttachedCluster,
     backend: AttachedBackend,
-    nodes: Option<NodeCommand>,
+    node_command: Option<NodeShellCommand>,
     started_at: Instant,
     /// Machines that were taken down, and what brings them back.
-    downed: BTreeMap<BrokerId, NodeAction>,
+    downed: BTreeMap<BrokerId, BrokerNodeAction>,
     topics: BTreeSet<String>,
     groups: BTreeSet<String>,
     /// A load writes or has written: real time decides how much.
@@ -155,12 +156,12 @@ impl AttachedLessonHost {
     /// If the lesson would write to a topic or read in a group that is there already.
     pub fn new(
         cluster: AttachedCluster,
-        nodes: Option<NodeCommand>,
+        node_command: Option<NodeShellCommand>,
         lesson: &Lesson,
     ) -> Result<AttachedLessonHost, String> {
         let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
-        for line in lesson.lines() {
-            let LineAction::Command(command) = &line.action else { continue };
+        for line in lesson.command_lines() {
+            let LessonLineAction::Command(command) = &line.action else { continue };
             match &**command {
                 Command::Topic(TopicCommand::Create { name, .. }) => _ = topics.insert(name.clone()),
                 Command::Consume(ConsumeCommand::Records(consume)) => groups.extend(consume.membership.group.clone()),
@@ -175,7 +176,7 @@ impl AttachedLessonHost {
             return Err(format!("the cluster has a topic {name} already"));
         }
         let (downed, started_at) = (BTreeMap::new(), Instant::now());
-        Ok(AttachedLessonHost { cluster, backend, nodes, started_at, downed, topics, groups, has_load: false })
+        Ok(AttachedLessonHost { cluster, backend, node_command, started_at, downed, topics, groups, has_load: false })
     }
 
     /// What a broker does, as far as can be seen.
@@ -204,30 +205,30 @@ impl AttachedLessonHost {
         let predicate =
             view.rows.rows.iter().find(is_there).map(|row| format!("log-end {} on {broker} >= 0", row.name));
         // The response is kept; whether there is one shows later.
-        predicate.and_then(|predicate| predicate.parse().ok()).map(|predicate| self.check(&predicate));
+        predicate.and_then(|predicate| predicate.parse().ok()).map(|predicate| self.check_predicate(&predicate));
     }
 
-    fn apply_action(&mut self, action: NodeAction, broker: BrokerId) -> Result<(), String> {
+    fn apply_action(&mut self, action: BrokerNodeAction, broker: BrokerId) -> Result<(), String> {
         match (action, self.downed.get(&broker)) {
-            (NodeAction::Start, None) => return Err(format!("broker {broker} runs already")),
-            (NodeAction::Resume, held) if held != Some(&NodeAction::Resume) => {
+            (BrokerNodeAction::Start, None) => return Err(format!("broker {broker} runs already")),
+            (BrokerNodeAction::Resume, held) if held != Some(&BrokerNodeAction::Resume) => {
                 return Err(format!("broker {broker} is not suspended"));
             }
             _ => {}
         }
-        if matches!(action, NodeAction::Kill | NodeAction::Stop | NodeAction::Suspend) {
+        if matches!(action, BrokerNodeAction::Kill | BrokerNodeAction::Stop | BrokerNodeAction::Suspend) {
             self.refresh_log_ends(broker);
         }
-        self.nodes.as_ref().ok_or("there is no command for its machines")?.run(action, broker)?;
+        self.node_command.as_ref().ok_or("there is no command for its machines")?.run(action, broker)?;
         match action {
-            NodeAction::Kill | NodeAction::Stop => _ = self.downed.insert(broker, NodeAction::Start),
-            NodeAction::Suspend => _ = self.downed.insert(broker, NodeAction::Resume),
-            NodeAction::Resume | NodeAction::Start => _ = self.downed.remove(&broker),
+            BrokerNodeAction::Kill | BrokerNodeAction::Stop => _ = self.downed.insert(broker, BrokerNodeAction::Start),
+            BrokerNodeAction::Suspend => _ = self.downed.insert(broker, BrokerNodeAction::Resume),
+            BrokerNodeAction::Resume | BrokerNodeAction::Start => _ = self.downed.remove(&broker),
         }
-        self.wait_for_state(broker, matches!(action, NodeAction::Resume | NodeAction::Start))
+        self.wait_for_state(broker, matches!(action, BrokerNodeAction::Resume | BrokerNodeAction::Start))
     }
 
-    fn apply_actions(&mut self, actions: &[NodeAction], selector: &BrokerSelector) -> Result<Reply, String> {
+    fn apply_actions(&mut self, actions: &[BrokerNodeAction], selector: &BrokerSelector) -> Result<Reply, String> {
         let brokers = match selector {
             // Clients cannot distinguish a broker that was killed from one that is cut off.
             BrokerSelector::Killed => self.downed.keys().copied().collect(),
@@ -305,23 +306,23 @@ fn with_timeouts(mut command: Command) -> Command {
 }
 
 /// The same, for any number of records.
-fn without_count(predicate: &Predicate) -> Predicate {
+fn ignore_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
     let mut predicate = predicate.clone();
     match &mut predicate {
-        Predicate::Group { measure: GroupMetric::Lag, comparison, value, .. }
-        | Predicate::Committed { comparison, value, .. }
-        | Predicate::Measure {
-            measure: PartitionMetric::LogStartOffset | PartitionMetric::LogEndOffset | PartitionMetric::HighWatermark,
+        ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, comparison, value, .. }
+        | ClusterPredicate::Committed { comparison, value, .. }
+        | ClusterPredicate::PartitionMetric {
+            metric: PartitionMetric::LogStartOffset | PartitionMetric::LogEndOffset | PartitionMetric::HighWatermark,
             comparison,
             value,
             ..
-        } if *comparison == Comparison::Equal && *value > 0 => (*comparison, *value) = (Comparison::Greater, 0),
+        } if *comparison == ComparisonOp::Equal && *value > 0 => (*comparison, *value) = (ComparisonOp::Greater, 0),
         _ => {}
     }
     predicate
 }
 
-/// Whether two answers differ in numbers only, and in the blanks that follow from how long those are.
+/// Whether two outputs differ in numbers only, and in the blanks that follow from how long those are.
 fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     let without = |text: &str| -> Vec<String> {
         let token = |token: &str| token.split(|ch: char| ch.is_ascii_digit()).filter(|part| !part.is_empty()).collect();
@@ -330,7 +331,7 @@ fn equals_ignoring_numbers(output: &str, expected: &str) -> bool {
     without(output) == without(expected)
 }
 
-/// An answer with in-sync replicas by id: Kafka 4.3 takes them from a hash set (`Partition.prepareIsrExpand`), older ones keep them as they joined.
+/// An output with in-sync replicas by id: Kafka 4.3 takes them from a hash set (`Partition.prepareIsrExpand`), older ones keep them as they joined.
 fn with_sorted_isr(output: &str) -> String {
     let part = |part: &str| {
         let Some(ids) = part.strip_prefix("isr ") else { return part.to_owned() };
@@ -344,7 +345,7 @@ fn with_sorted_isr(output: &str) -> String {
 
 impl LessonHost for AttachedLessonHost {
     fn execute(&mut self, command: Command) -> Reply {
-        if let Some((actions, selector)) = NodeAction::from_command(&command) {
+        if let Some((actions, selector)) = BrokerNodeAction::from_command(&command) {
             return self.apply_actions(actions, selector).unwrap_or_else(Reply::failed);
         }
         if let Command::Produce(ProduceCommand::Records(produce)) = &command {
@@ -357,7 +358,7 @@ impl LessonHost for AttachedLessonHost {
             _ => None,
         };
         let reply = self.cluster.execute_command(with_timeouts(command));
-        if let Some((name, partitions)) = topic.filter(|_| reply.is_done()) {
+        if let Some((name, partitions)) = topic.filter(|_| reply.is_success()) {
             let view = self.backend.view(&ViewRequest::default());
             let up = view.brokers.iter().map(|card| card.id).filter(|id| !self.downed.contains_key(id));
             self.cluster.wait_for_topic(&name, partitions, &up.collect::<Vec<_>>());
@@ -373,8 +374,8 @@ impl LessonHost for AttachedLessonHost {
         self.started_at.elapsed()
     }
 
-    fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        let predicate = if self.has_load { without_count(claim) } else { claim.clone() };
+    fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
+        let predicate = if self.has_load { ignore_record_count(condition) } else { condition.clone() };
         match self.cluster.execute_command(Command::Expect { predicate }) {
             Reply::Done { text, .. } => {
                 PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
@@ -389,12 +390,12 @@ impl LessonHost for AttachedLessonHost {
 
     fn output_matches(&self, line: &LessonLine, output: &str, expected: &str) -> bool {
         let is_of_group =
-            matches!(&line.action, LineAction::Command(command) if matches!(**command, Command::Group(_)));
+            matches!(&line.action, LessonLineAction::Command(command) if matches!(**command, Command::Group(_)));
         // Real time decides how far a load is, and the cluster which broker coordinates a group.
         let has_own_numbers = self.has_load || is_of_group;
         // Such a state may be over before a client sees it.
         let passes = is_of_group && TRANSIENT_STATES.iter().any(|state| expected.contains(state));
-        // Each cluster has its own words for a refusal.
+        // Each cluster has its own error messages.
         line.must_fail
             || passes
             || is_same_output(&with_sorted_isr(output), &with_sorted_isr(expected))
@@ -409,12 +410,12 @@ mod tests {
 
     #[test]
     fn a_node_command_has_placeholders_for_verb_and_broker() {
-        assert!("node {verb}".parse::<NodeCommand>().is_err_and(|reason| reason.contains("{id}")));
-        let command: NodeCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
+        assert!("node {verb}".parse::<NodeShellCommand>().is_err_and(|reason| reason.contains("{id}")));
+        let command: NodeShellCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
             .parse()
             .expect("both are there");
-        assert_eq!(command.run(NodeAction::Kill, BrokerId(2)), Ok(()));
-        let failed = command.run(NodeAction::Start, BrokerId(2)).expect_err("it ends with 3");
+        assert_eq!(command.run(BrokerNodeAction::Kill, BrokerId(2)), Ok(()));
+        let failed = command.run(BrokerNodeAction::Start, BrokerId(2)).expect_err("it ends with 3");
         assert!(failed.ends_with("failed: no: start 2"), "{failed}");
     }
 

@@ -3,14 +3,14 @@
 //!
 //! Invariant: the user has to type the full name of the resource.
 
-use super::handle::{AttachedCluster, ObservedCluster};
+use super::handle::{AttachedCluster, AttachedState};
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::{
     AclCommand, Command, ConfigCommand, ConfigEntity, CredentialCommand, ElectCommand, GroupCommand, PartitionArg,
     QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
 };
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{DataKind, RequestPreview};
+use kafkarium_observer::view::{ClusterDataKind, DeletionPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
 const POLL_GROUPS_MS: u64 = 60_000;
@@ -19,7 +19,7 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
     partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// The leader of a partition, in words.
+/// Describes the leader of a partition.
 fn describe_leader(partition: &PartitionArg, observer: &Observer) -> String {
     let leader = kafkarium_command::predicate::ClusterQuery::leader(observer, partition).flatten();
     leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
@@ -44,7 +44,7 @@ fn describe_controller_route(observer: &Observer) -> String {
 }
 
 /// New settings that may make the cluster delete records.
-fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     let (entity, set, delete) = match command {
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
         Command::Topic(TopicCommand::Alter { name, config, .. }) => {
@@ -67,7 +67,7 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
     let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_users(name) } else { Vec::new() };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
-    Some(RequestPreview {
+    Some(DeletionPreview {
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
         to: describe_controller_route(observer),
         same_as: format!(
@@ -79,16 +79,16 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
 }
 
 /// A transaction that another client than its producer ends.
-fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<RequestPreview> {
+fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     Some(match command {
-        TransactionCommand::Abort { name: Some(name), .. } => RequestPreview {
+        TransactionCommand::Abort { name: Some(name), .. } => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
             to: describe_coordinator(name),
             same_as: String::new(),
         },
-        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => RequestPreview {
+        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => DeletionPreview {
             name: partition.to_string(),
             users: Vec::new(),
             request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
@@ -105,21 +105,21 @@ fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str
 }
 
 /// The preview of a command; `None`: it is not destructive.
-fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || describe_controller_route(observer);
     if command.may_expire_records() {
         return preview_config_change(command, observer, server);
     }
     Some(match command {
-        Command::Topic(TopicCommand::Delete { name }) => RequestPreview {
+        Command::Topic(TopicCommand::Delete { name }) => DeletionPreview {
             name: name.clone(),
             users: observer.describe_topic_users(name),
             request: format!("DeleteTopics {name}"),
             to: controller(),
             same_as: tool("kafka-topics", format!("--delete --topic {name}")),
         },
-        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => RequestPreview {
+        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeletionPreview {
             name: partition.to_string(),
             users: observer.describe_topic_users(&partition.topic),
             request: format!(
@@ -129,21 +129,21 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
             to: describe_leader(partition, observer),
             same_as: tool("kafka-delete-records", offsets_file_option(partition, before.unwrap_or(-1))),
         },
-        Command::Elect(ElectCommand::Unclean { partitions }) => RequestPreview {
+        Command::Elect(ElectCommand::Unclean { partitions }) => DeletionPreview {
             name: join_partitions(partitions),
             users: Vec::new(),
             request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
             to: controller(),
             same_as: tool("kafka-leader-election", format!("--election-type unclean {}", election_options(partitions))),
         },
-        Command::Group(GroupCommand::Delete { name }) => RequestPreview {
+        Command::Group(GroupCommand::Delete { name }) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("DeleteGroups {name}"),
             to: describe_coordinator(name),
             same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
         },
-        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => RequestPreview {
+        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("OffsetCommit {name}: every partition of {topic}"),
@@ -159,18 +159,18 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
 }
 
 /// The same for ACLs, users and quotas.
-fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || describe_controller_route(observer);
     Some(match command {
-        Command::Acl(AclCommand::Remove(change)) => RequestPreview {
+        Command::Acl(AclCommand::Remove(change)) => DeletionPreview {
             name: change.principal.clone(),
             users: Vec::new(),
             request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
             to: controller(),
             same_as: tool("kafka-acls", change.kafka_acls_options("remove")),
         },
-        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => RequestPreview {
+        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -180,7 +180,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
                 format!("--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"),
             ),
         },
-        Command::Quota(QuotaCommand::Remove { whose, keys }) => RequestPreview {
+        Command::Quota(QuotaCommand::Remove { whose, keys }) => DeletionPreview {
             name: keys.join(","),
             users: Vec::new(),
             request: format!("AlterClientQuotas of {whose}: {} removed", keys.join(", ")),
@@ -217,20 +217,22 @@ fn reset_option(to: &StartPosition) -> String {
     }
 }
 
-impl ObservedCluster {
+impl AttachedState {
     /// Why a topic may have users that are not known.
     fn unknown_users_warning(&self, command: &Command) -> Option<String> {
         let is_read =
             matches!(command, Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }));
-        let unseen = |part| self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == part);
+        let unavailable = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let text = match () {
             () if !is_read => return None,
-            () if unseen(DataKind::Groups) => "Its consumer groups are not known: Describe on the groups shows them",
+            () if unavailable(ClusterDataKind::Groups) => {
+                "Its consumer groups are not known: Describe on the groups shows them"
+            }
             // A cluster omits groups that the client may not describe, without an error.
-            () if unseen(DataKind::Quorum) && unseen(DataKind::Reassignments) => {
+            () if unavailable(ClusterDataKind::Quorum) && unavailable(ClusterDataKind::Reassignments) => {
                 "Other groups may read it: Describe on the cluster shows all"
             }
-            () if !self.poll_status.knows_groups => "Its consumer groups are not known yet",
+            () if !self.coverage.knows_groups => "Its consumer groups are not known yet",
             () => return None,
         };
         Some(text.to_owned())
@@ -239,14 +241,14 @@ impl ObservedCluster {
 
 impl AttachedCluster {
     /// The preview of a command, if it is destructive.
-    pub(super) fn preview(&self, command: &Command) -> Option<RequestPreview> {
+    pub(super) fn preview(&self, command: &Command) -> Option<DeletionPreview> {
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.observed();
-        let server = self.inner.options.access.kafka_tool_options();
+        let server = self.inner.options.config.kafka_tool_options();
         let mut preview = preview_command(command, &observed.observer, &server)?;
         preview.users.extend(observed.unknown_users_warning(command));
         // Groups are requested from now on, and are not known yet.
-        observed.poll_status.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
+        observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
         observed.previewed_group = match command {
             Command::Group(GroupCommand::Delete { name } | GroupCommand::Reset { name, .. }) => {

@@ -6,7 +6,9 @@ use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, ClusterQuery};
 use kafkarium_command::values::pluralize;
-use kafkarium_observer::view::{AttachedStatus, BrokerState, MissingData, PartitionTotals, ViewRequest};
+use kafkarium_observer::view::{
+    AttachedClusterStatus, BrokerState, PartitionTotals, UnavailableClusterData, ViewRequest,
+};
 use serde_json::{Value, json};
 
 /// The health of a cluster, in one word.
@@ -46,8 +48,8 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
-        let watch = cluster.inner.observed();
-        (watch.observer.controller(), watch.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
+        let observed = cluster.inner.observed();
+        (observed.observer.controller(), observed.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
     };
     let headline = match (health, controller) {
         (ClusterHealth::Unreachable, _) if attached.is_login_refused => format!("{name}: login refused"),
@@ -96,22 +98,22 @@ fn reassignment_progress(totals: &PartitionTotals) -> Option<String> {
 }
 
 /// The parts that are missing, with the right that would show each: in lines, and as data.
-fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedStatus) -> (Vec<String>, Vec<Value>) {
-    let missing_rights = cluster.inner.observed().poll_status.missing_rights.clone();
-    let access = &cluster.inner.options.access;
-    let line = |unseen: &MissingData| match missing_rights.get(&unseen.kind) {
+fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedClusterStatus) -> (Vec<String>, Vec<Value>) {
+    let missing_rights = cluster.inner.observed().coverage.missing_rights.clone();
+    let config = &cluster.inner.options.config;
+    let line = |unseen: &UnavailableClusterData| match missing_rights.get(&unseen.kind) {
         Some(right) => {
-            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), access.grant_command(right))
+            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), config.grant_command(right))
         }
         None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
     };
-    let data = |unseen: &MissingData| {
+    let data = |unseen: &UnavailableClusterData| {
         let right = missing_rights.get(&unseen.kind);
         json!({
             "part": unseen.kind.label(),
             "why": unseen.reason,
             "right": right.map(ToString::to_string),
-            "grant": right.map(|right| access.grant_command(right)),
+            "grant": right.map(|right| config.grant_command(right)),
         })
     };
     (attached.missing.iter().map(line).collect(), attached.missing.iter().map(data).collect())

@@ -1,6 +1,6 @@
-//! The survey against answers as brokers give them, without a socket.
+//! The poller against scripted broker responses, without a socket.
 
-use super::feed::ObserverFeed;
+use super::feed::PollEventEmitter;
 use super::poller::{PollScope, Poller, WatchedPredicate};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
@@ -19,7 +19,8 @@ use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, 
 use kafkarium_command::timeouts::kafka_defaults;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    BrokerState, ClusterView, DataKind, EventKind, ExplainSubject, PartitionRow, PartitionSeverity, ViewRequest,
+    BrokerState, ClusterDataKind, ClusterView, ExplainSubject, PartitionRow, PartitionSeverity, TimelineEventKind,
+    ViewRequest,
 };
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
@@ -192,7 +193,7 @@ impl FakeCluster {
 /// An observer of the cluster.
 struct PollerHarness {
     poller: Poller,
-    feed: ObserverFeed,
+    feed: PollEventEmitter,
     observer: Observer,
     now_ms: u64,
     cluster: FakeCluster,
@@ -213,7 +214,8 @@ impl PollerHarness {
             cluster: kafka_defaults(),
             brokers: Vec::new(),
         };
-        let (poller, feed, observer) = (Poller::new(budget), ObserverFeed::default(), Observer::for_attached(setup));
+        let (poller, feed, observer) =
+            (Poller::new(budget), PollEventEmitter::default(), Observer::for_attached(setup));
         PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
     }
 
@@ -262,7 +264,7 @@ fn leaders_replicas_and_watermarks_match_the_responses() {
     let copies: Vec<_> =
         row.replicas.iter().map(|copy| (copy.broker.0, copy.log_start, copy.log_end, copy.behind)).collect();
     assert_eq!(copies, [(1, 10, Some(100), 0), (2, 10, Some(98), 2)]);
-    assert_eq!(harness.poller.remote.unavailable.get(&DataKind::FollowerOffsets), None);
+    assert_eq!(harness.poller.remote.unavailable.get(&ClusterDataKind::FollowerOffsets), None);
 }
 
 #[test]
@@ -273,7 +275,7 @@ fn rates_come_from_offsets() {
         harness.cluster.ends.values_mut().for_each(|end| *end += 10);
     }
     let view = harness.view(None);
-    // Ten records every 50 ms in each of three partitions, as of looks that are a second apart.
+    // Ten records every 50 ms in each of three partitions, measured by polls that are a second apart.
     let rate = view.totals.records_in_per_s;
     assert!((550..=650).contains(&rate), "{rate} of 600");
     let card = &view.brokers[0];
@@ -293,8 +295,8 @@ fn a_dead_broker_is_reported_with_its_consequences() {
     harness.advance(3_000);
     let view = harness.view(Some(ExplainSubject::Broker(BrokerId(2))));
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 2));
-    let kinds: Vec<EventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
-    assert_eq!(kinds, [EventKind::BrokerDied, EventKind::LeaderElected, EventKind::IsrShrunk]);
+    let kinds: Vec<TimelineEventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
+    assert_eq!(kinds, [TimelineEventKind::BrokerDied, TimelineEventKind::LeaderElected, TimelineEventKind::IsrShrunk]);
     assert!(view.timeline.events.iter().all(|event| event.since_ms.is_some_and(|since_ms| since_ms < event.at_ms)));
     let steps: Vec<String> = view.explanation.expect("a chain").steps.into_iter().map(|step| step.text).collect();
     assert!(
@@ -315,28 +317,28 @@ fn the_downtime_of_a_broker_is_known_only_if_it_ever_responded() {
     cluster.down.insert(2);
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(3_000);
-    assert_eq!(harness.feed.silent_from_start, BTreeSet::from([BrokerId(2)]));
+    assert_eq!(harness.feed.unresponsive_from_start, BTreeSet::from([BrokerId(2)]));
     harness.cluster.down = BTreeSet::new();
     harness.advance(3_000);
     harness.cluster.down.insert(2);
     harness.advance(3_000);
     assert!(matches!(harness.view(None).brokers[1].state, BrokerState::Silent { .. }));
-    assert_eq!(harness.feed.silent_from_start, BTreeSet::new(), "it died while somebody looked");
+    assert_eq!(harness.feed.unresponsive_from_start, BTreeSet::new(), "it died while it was observed");
 }
 
 #[test]
-fn what_is_refused_is_missing_and_the_rest_is_there() {
+fn denied_data_is_marked_unavailable_and_the_rest_is_shown() {
     let mut cluster = FakeCluster::new(3);
     cluster.refused.insert(ApiKey::DescribeQuorum, ErrorCode::ClusterAuthorizationFailed);
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(3_000);
-    let unseen = &harness.poller.remote.unavailable;
-    assert_eq!(unseen[&DataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
-    assert_eq!(unseen[&DataKind::Quorum].remedy, "Describe on the cluster shows it");
-    assert!(unseen[&DataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
+    let unavailable = &harness.poller.remote.unavailable;
+    assert_eq!(unavailable[&ClusterDataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
+    assert_eq!(unavailable[&ClusterDataKind::Quorum].remedy, "Describe on the cluster shows it");
+    assert!(unavailable[&ClusterDataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
     let view = harness.view(None);
     assert_eq!(view.rows.rows[0].high_watermark, Some(100));
-    assert!(view.health.no_controller_since_ms.is_none(), "whether there is one nobody knows");
+    assert!(view.health.no_controller_since_ms.is_none(), "it is unknown whether there is one");
     let requested = harness.cluster.requests.iter().filter(|(_, api)| *api == ApiKey::DescribeLogDirs).count();
     assert!(requested <= 3, "what a cluster does not have is not asked for again: {requested}");
 }
@@ -365,7 +367,10 @@ fn a_leader_election_implies_a_controller() {
     harness.cluster.has_failed_over = true;
     harness.advance(4_000);
     let view = harness.view(None);
-    assert!(view.totals.no_leader == 0 && view.health.no_controller_since_ms.is_none(), "somebody has elected");
+    assert!(
+        view.totals.no_leader == 0 && view.health.no_controller_since_ms.is_none(),
+        "a controller has run an election"
+    );
 }
 
 #[test]
@@ -395,29 +400,29 @@ fn a_responding_broker_without_partitions_is_running() {
 fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
     harness.advance(5_000);
-    let claim = |id, text: &str| WatchedPredicate { id, predicate: text.parse().expect("a predicate") };
+    let predicate = |id, text: &str| WatchedPredicate { id, predicate: text.parse().expect("a predicate") };
     let start = |harness: &mut PollerHarness| harness.view(None).rows.rows[0].replicas[0].log_start;
     assert_eq!(start(&mut harness), 10);
     harness.cluster.start = 49;
     harness.advance(5_000);
-    assert_eq!(start(&mut harness), 10, "nobody has asked");
-    harness.predicates = vec![claim(1, "log-start orders-0 = 49")];
+    assert_eq!(start(&mut harness), 10, "no predicate needs it");
+    harness.predicates = vec![predicate(1, "log-start orders-0 = 49")];
     harness.poller.set_scope(harness.scope());
-    assert!(!harness.poller.is_settled(&harness.scope()), "the poller waits for the response");
+    assert!(!harness.poller.has_polled_scope(&harness.scope()), "the poller waits for the response");
     harness.advance(100);
-    assert!(harness.poller.is_settled(&harness.scope()));
+    assert!(harness.poller.has_polled_scope(&harness.scope()));
     assert_eq!(start(&mut harness), 49);
     harness.cluster.start = 60;
     harness.advance(2_500);
-    assert_eq!(start(&mut harness), 60, "it is looked at for as long as somebody waits");
-    // The same claim once more is another one: what was answered before does not count.
+    assert_eq!(start(&mut harness), 60, "it is polled while a caller waits");
+    // The same predicate with a new id is polled again: earlier responses do not count.
     harness.cluster.start = 70;
-    harness.predicates = vec![claim(2, "log-start orders-0 = 49")];
+    harness.predicates = vec![predicate(2, "log-start orders-0 = 49")];
     harness.advance(100);
     assert_eq!(start(&mut harness), 70);
     // Only brokers with a replica are asked.
     harness.cluster.requests.clear();
-    harness.predicates = vec![claim(3, "log-start orders-0 = 70")];
+    harness.predicates = vec![predicate(3, "log-start orders-0 = 70")];
     harness.poller.set_scope(harness.scope());
     let requested = harness.poller.poll(harness.now_ms).requests;
     let earliest = |call: &&OutgoingRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
@@ -475,7 +480,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
         let lags: Vec<GroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
         assert_eq!(lags, [GroupLag::Records(70); 20]);
     }
-    assert_eq!(harness.observer.group_lag(&names[100]), GroupLag::None, "nobody has looked at it");
+    assert_eq!(harness.observer.group_lag(&names[100]), GroupLag::None, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let (last, now_ms) = (&names[199], harness.now_ms);
     // The 200th group of ten brokers.
@@ -495,6 +500,6 @@ fn a_small_idle_cluster_is_polled_rarely() {
     harness.advance(60_000);
     harness.cluster.requests.clear();
     harness.advance(60_000);
-    let a_second = harness.cluster.requests.len() as f64 / 60.0;
-    assert!(a_second < 6.0, "{a_second} requests a second");
+    let per_second = harness.cluster.requests.len() as f64 / 60.0;
+    assert!(per_second < 6.0, "{per_second} requests a second");
 }

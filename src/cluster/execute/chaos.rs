@@ -8,9 +8,9 @@
 //! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
 //! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
 
-use super::{CommandResult, Host, try_execute};
+use super::{ClusterHost, CommandResult, try_execute};
 use kafkarium_command::predicate::ClusterMetric;
-use kafkarium_command::values::duration_argument;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_engine::prng::Prng;
 use kafkarium_observer::cluster_api::ReportScope;
@@ -45,10 +45,10 @@ const RANDOM_SEED_MAX: u64 = 1_000_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ChaosFault {
     pause: Duration,
-    begin: String,
+    inject_command: String,
     duration: Duration,
     /// Empty: it ends by itself.
-    end: String,
+    heal_command: String,
 }
 
 /// The faults of a seed for these brokers, without end.
@@ -60,27 +60,32 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
     kinds.retain(|_| rng.chance(2, 3));
     let (kinds, brokers) = (if kinds.is_empty() { possible } else { kinds }, brokers.to_vec());
     std::iter::from_fn(move || {
-        let (begin, end) = *rng.pick(&kinds)?;
-        let one = *rng.pick(&brokers)?;
+        let (begin, end) = *rng.choose(&kinds)?;
+        let one = *rng.choose(&brokers)?;
         let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != one).collect();
-        let another = rng.pick(&others).map(ToString::to_string).unwrap_or_default();
+        let another = rng.choose(&others).map(ToString::to_string).unwrap_or_default();
         let others = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let named =
             |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
         let mut ms = |(low, high)| Duration::from_millis(rng.range(low, high));
-        Some(ChaosFault { pause: ms(PAUSE_MS), begin: named(begin), duration: ms(DURATION_MS), end: named(end) })
+        Some(ChaosFault {
+            pause: ms(PAUSE_MS),
+            inject_command: named(begin),
+            duration: ms(DURATION_MS),
+            heal_command: named(end),
+        })
     })
 }
 
 /// Injects faults for this long.
-pub(super) fn run(host: &mut impl Host, seed: Option<u64>, total: Duration) -> CommandResult {
+pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duration) -> CommandResult {
     let started_at = host.cluster_time();
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
     let brokers: Vec<BrokerId> = host.list_brokers().iter().map(|broker| broker.id).collect();
     let (heals, mut done, mut planned) = (host.heal_count(), Vec::new(), Duration::ZERO);
     wait_for_recovery(host, heals, seed, "the beginning")?;
-    for ChaosFault { pause, begin, duration, end } in fault_schedule(seed, &brokers) {
+    for ChaosFault { pause, inject_command, duration, heal_command } in fault_schedule(seed, &brokers) {
         let passed = host.cluster_time().since(started_at);
         // It also ends where time is paused.
         if passed.max(planned) + pause + duration > total || !host.sleep(pause, heals) {
@@ -88,24 +93,26 @@ pub(super) fn run(host: &mut impl Host, seed: Option<u64>, total: Duration) -> C
         }
         planned += pause + duration;
         let at = host.cluster_time().since(started_at);
-        if execute_line(host, &begin).is_err() {
+        if execute_line(host, &inject_command).is_err() {
             // The host has no disks, or another command has ended that broker.
             continue;
         }
         let continues = host.sleep(duration, heals);
-        let healed = if end.is_empty() { Ok(()) } else { execute_line(host, &end) };
-        done.push((at, begin));
+        let healed = if heal_command.is_empty() { Ok(()) } else { execute_line(host, &heal_command) };
+        done.push((at, inject_command));
         if !continues {
             break;
         }
         let last = &done[done.len() - 1].1;
-        healed.map_err(|reason| Reply::failed(format!("seed {seed}: after `{last}` `{end}` failed: {reason}")))?;
+        healed.map_err(|reason| {
+            Reply::failed(format!("seed {seed}: after `{last}` `{heal_command}` failed: {reason}"))
+        })?;
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
     Ok(chaos_report(seed, total, &done))
 }
 
-fn execute_line(host: &mut impl Host, line: &str) -> Result<(), String> {
+fn execute_line(host: &mut impl ClusterHost, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     match try_execute(host, &command) {
         Ok(Reply::Done { .. }) => Ok(()),
@@ -115,7 +122,7 @@ fn execute_line(host: &mut impl Host, line: &str) -> Result<(), String> {
 }
 
 /// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster.
-fn wait_for_recovery(host: &mut impl Host, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
+fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
     let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     for _ in 0..polls {
         let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
@@ -126,14 +133,14 @@ fn wait_for_recovery(host: &mut impl Host, heals: u64, seed: u64, after: &str) -
             return Ok(());
         }
     }
-    let timeout = duration_argument(RECOVERY_TIMEOUT);
+    let timeout = format_duration_arg(RECOVERY_TIMEOUT);
     Err(Reply::timed_out(format!(
         "seed {seed}: {timeout} after {after} partitions still lack leaders or in-sync replicas"
     )))
 }
 
 fn chaos_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
-    let again = format!("chaos --seed {seed} --for {}", duration_argument(total));
+    let again = format!("chaos --seed {seed} --for {}", format_duration_arg(total));
     let count = done.len();
     let faults = if count == 1 { "1 fault".to_owned() } else { format!("{count} faults") };
     let mut text = format!("{faults}, all removed. `{again}` repeats them.");
@@ -150,13 +157,13 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    fn three() -> Vec<BrokerId> {
+    fn three_brokers() -> Vec<BrokerId> {
         (1..=3).map(BrokerId).collect()
     }
 
     #[test]
     fn the_seed_determines_the_faults() {
-        let plan = |seed| fault_schedule(seed, &three()).take(20).collect::<Vec<_>>();
+        let plan = |seed| fault_schedule(seed, &three_brokers()).take(20).collect::<Vec<_>>();
         assert_eq!(plan(7), plan(7));
         assert_ne!(plan(7), plan(8));
     }
@@ -165,15 +172,17 @@ mod tests {
     fn every_line_is_a_command_and_seeds_together_have_every_kind() {
         let mut seen = BTreeSet::new();
         for seed in 0..60 {
-            for fault in fault_schedule(seed, &three()).take(20) {
-                for line in [&fault.begin, &fault.end].into_iter().filter(|line| !line.is_empty()) {
+            for fault in fault_schedule(seed, &three_brokers()).take(20) {
+                for line in [&fault.inject_command, &fault.heal_command].into_iter().filter(|line| !line.is_empty()) {
                     parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
                 }
-                seen.insert(fault.begin.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned));
+                seen.insert(
+                    fault.inject_command.split(|letter: char| letter.is_ascii_digit()).next().map(str::to_owned),
+                );
             }
         }
         // `link cut 1 …` is one of them in three forms, `link delay 1 …` in two.
         assert_eq!(seen.len(), FAULT_KINDS.len() - 3, "{seen:?}");
-        assert!(fault_schedule(3, &[BrokerId(1)]).take(50).all(|fault| !fault.begin.contains("OTHER")));
+        assert!(fault_schedule(3, &[BrokerId(1)]).take(50).all(|fault| !fault.inject_command.contains("OTHER")));
     }
 }

@@ -1,51 +1,54 @@
 //! Commands that inject and remove faults of links and disks.
 
-use super::{CommandResult, DiskFault, Host, brokers_json, for_each_broker, format_ids, lifecycle, partition_id};
+use super::{
+    ClusterHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle, partition_id,
+};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskCommand, LinkCommand, Reply};
 use kafkarium_protocol::ids::PartitionId;
 use serde_json::json;
 
-/// Carries out `link …`.
-pub(super) fn execute_link(host: &mut impl Host, command: &LinkCommand) -> CommandResult {
+/// Executes `link …`.
+pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkCommand) -> CommandResult {
     let mut ends = command.link().from.iter().chain(&command.link().to).filter(|end| **end != CLIENTS);
     if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {
         return Err(Reply::failed(format!("there is no broker {unknown}")));
     }
-    host.change_links(command);
+    host.apply_link_command(command);
     Ok(Reply::done(format!("`{}` is done.", Command::Link(command.clone()))))
 }
 
-/// Carries out `disk …`.
-pub(super) fn execute_disk(host: &mut impl Host, command: &DiskCommand) -> CommandResult {
-    let (who, fault) = match command {
-        DiskCommand::Slow { who, by } => (who, DiskFault::Slow(*by)),
-        DiskCommand::Full { who } => (who, DiskFault::Full),
-        DiskCommand::Fail { who } => (who, DiskFault::Failing),
-        DiskCommand::Heal { who } => (who, DiskFault::None),
-        DiskCommand::Corrupt { who, partition, offset } => {
+/// Executes `disk …`.
+pub(super) fn execute_disk(host: &mut impl ClusterHost, command: &DiskCommand) -> CommandResult {
+    let (selector, fault) = match command {
+        DiskCommand::Slow { who: selector, by } => (selector, DiskFault::Slow(*by)),
+        DiskCommand::Full { who: selector } => (selector, DiskFault::Full),
+        DiskCommand::Fail { who: selector } => (selector, DiskFault::Failing),
+        DiskCommand::Heal { who: selector } => (selector, DiskFault::None),
+        DiskCommand::Corrupt { who: selector, partition, offset } => {
             let partition = partition.as_ref().map(|named| partition_id(host, named)).transpose()?;
-            return corrupt(host, who, partition, *offset);
+            return execute_corrupt(host, selector, partition, *offset);
         }
     };
     if fault != DiskFault::None {
         // It would have no effect, and the console would show a fault.
         host.check_has_disks()?;
     }
-    for_each_broker(host, who, |host, id| {
-        host.change_disk(id, fault);
+    for_each_broker(host, selector, |host, id| {
+        host.set_disk_fault(id, fault);
         Ok(())
     })
 }
 
-fn corrupt(
-    host: &mut impl Host,
+fn execute_corrupt(
+    host: &mut impl ClusterHost,
     selector: &BrokerSelector,
     partition: Option<PartitionId>,
     offset: Option<i64>,
 ) -> CommandResult {
     let ids = host.resolve_brokers(selector)?;
-    let damaged: Vec<String> = ids.iter().map(|id| host.corrupt(*id, partition, offset)).collect::<Result<_, _>>()?;
+    let damaged: Vec<String> =
+        ids.iter().map(|id| host.corrupt_data(*id, partition, offset)).collect::<Result<_, _>>()?;
     let mut data = brokers_json(&ids);
     data["damaged"] = json!(damaged);
     let text = if damaged.iter().all(String::is_empty) {
@@ -56,23 +59,23 @@ fn corrupt(
     Ok(Reply::with_data(text, data))
 }
 
-/// Carries out `cert …`.
-pub(super) fn execute_cert(host: &mut impl Host, command: &CertCommand) -> CommandResult {
-    let (who, is_expired) = match command {
-        CertCommand::Expire { who } => (who, true),
-        CertCommand::Renew { who } => (who, false),
+/// Executes `cert …`.
+pub(super) fn execute_cert(host: &mut impl ClusterHost, command: &CertCommand) -> CommandResult {
+    let (selector, is_expired) = match command {
+        CertCommand::Expire { who: selector } => (selector, true),
+        CertCommand::Renew { who: selector } => (selector, false),
         CertCommand::Rotate => {
-            host.change_certificates(None, false)?;
+            host.reissue_certificates(None, false)?;
             return Ok(Reply::done("Every broker has a new certificate."));
         }
     };
-    let ids = host.resolve_brokers(who)?;
-    host.change_certificates(Some(&ids), is_expired)?;
+    let ids = host.resolve_brokers(selector)?;
+    host.reissue_certificates(Some(&ids), is_expired)?;
     Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 /// Executes `heal`, and starts brokers that are down.
-pub(super) fn heal(host: &mut impl Host) -> CommandResult {
+pub(super) fn execute_heal(host: &mut impl ClusterHost) -> CommandResult {
     host.heal();
     host.clear_undo();
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {

@@ -1,6 +1,8 @@
 //! Commands that start, stop, kill, add and remove brokers.
 
-use super::{BrokerInfo, CommandResult, Host, ProcessState, StopMode, brokers_are, brokers_json};
+use super::{
+    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, CommandResult, brokers_json, format_brokers_are,
+};
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_client::RequestTarget;
 use kafkarium_command::{BrokerCommand, BrokerSelector, Command, Reply};
@@ -9,11 +11,15 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 
-/// Carries out `start`, `stop`, `kill` and other commands for a broker.
-pub(super) fn execute_lifecycle(host: &mut impl Host, command: &Command, selector: &BrokerSelector) -> CommandResult {
+/// Executes `start`, `stop`, `kill` and other commands for a broker.
+pub(super) fn execute_lifecycle(
+    host: &mut impl ClusterHost,
+    command: &Command,
+    selector: &BrokerSelector,
+) -> CommandResult {
     let ids = host.resolve_brokers(selector)?;
     for id in &ids {
-        check_process(host, command, *id)?;
+        check_process_state(host, command, *id)?;
     }
     if matches!(command, Command::Wipe { .. }) {
         check_quorum_survives(host, &ids)?;
@@ -30,49 +36,49 @@ pub(super) fn execute_lifecycle(host: &mut impl Host, command: &Command, selecto
     };
     for id in &ids {
         match command {
-            Command::Kill { .. } => host.stop_broker(*id, StopMode::Kill),
-            Command::Powerloss { .. } => host.stop_broker(*id, StopMode::PowerLoss),
+            Command::Kill { .. } => host.stop_broker(*id, BrokerStopMode::Kill),
+            Command::Powerloss { .. } => host.stop_broker(*id, BrokerStopMode::PowerLoss),
             Command::Suspend { .. } => host.set_suspended(*id, true),
             Command::Resume { .. } => host.set_suspended(*id, false),
             Command::Wipe { .. } => host.replace_disk(*id)?,
             Command::Restart { .. } => {
-                host.stop_broker(*id, StopMode::Stop);
+                host.stop_broker(*id, BrokerStopMode::Stop);
                 host.start_broker(*id)?;
                 host.wait_serving(*id)?;
             }
-            _ => host.stop_broker(*id, StopMode::Stop),
+            _ => host.stop_broker(*id, BrokerStopMode::Stop),
         }
     }
-    Ok(Reply::with_data(format!("{} {state}.", brokers_are(&ids)), brokers_json(&ids)))
+    Ok(Reply::with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
 }
 
 /// Starts brokers and waits until all of them serve.
-pub(super) fn start_brokers(host: &mut impl Host, ids: &[BrokerId]) -> CommandResult {
+pub(super) fn start_brokers(host: &mut impl ClusterHost, ids: &[BrokerId]) -> CommandResult {
     for id in ids {
         host.start_broker(*id)?;
     }
     for id in ids {
         host.wait_serving(*id)?;
     }
-    Ok(Reply::with_data(format!("{} up.", brokers_are(ids)), brokers_json(ids)))
+    Ok(Reply::with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
 }
 
 /// Whether a broker is in a state in which the command makes sense.
-fn check_process(host: &mut impl Host, command: &Command, id: BrokerId) -> Result<(), String> {
+fn check_process_state(host: &mut impl ClusterHost, command: &Command, id: BrokerId) -> Result<(), String> {
     let process = host.process_state(id).ok_or_else(|| format!("there is no broker {id}"))?;
     let (is_allowed, reason) = match command {
-        Command::Start { .. } => (process == ProcessState::Ended, "runs already"),
-        Command::Resume { .. } => (process == ProcessState::Suspended, "is not suspended"),
-        Command::Suspend { .. } => (process == ProcessState::Running, "does not run"),
+        Command::Start { .. } => (process == BrokerProcessState::Ended, "runs already"),
+        Command::Resume { .. } => (process == BrokerProcessState::Suspended, "is not suspended"),
+        Command::Suspend { .. } => (process == BrokerProcessState::Running, "does not run"),
         Command::Restart { .. } | Command::Wipe { .. } => (true, ""),
-        Command::Stop { .. } if process == ProcessState::Suspended => (false, "is suspended: resume it first"),
-        _ => (process != ProcessState::Ended, "does not run"),
+        Command::Stop { .. } if process == BrokerProcessState::Suspended => (false, "is suspended: resume it first"),
+        _ => (process != BrokerProcessState::Ended, "does not run"),
     };
     if is_allowed { Ok(()) } else { Err(format!("broker {id} {reason}")) }
 }
 
 /// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
-fn check_quorum_survives(host: &mut impl Host, wiped: &[BrokerId]) -> Result<(), String> {
+fn check_quorum_survives(host: &mut impl ClusterHost, wiped: &[BrokerId]) -> Result<(), String> {
     let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
     let mut has_its_log = |id: &BrokerId| {
         let directory = host.directory_id(*id).map(|(directory, _)| directory);
@@ -89,32 +95,35 @@ fn check_quorum_survives(host: &mut impl Host, wiped: &[BrokerId]) -> Result<(),
     ))
 }
 
-/// Carries out `broker …`.
-pub(super) fn execute_broker(host: &mut impl Host, command: &BrokerCommand) -> CommandResult {
+/// Executes `broker …`.
+pub(super) fn execute_broker(host: &mut impl ClusterHost, command: &BrokerCommand) -> CommandResult {
     match command {
         BrokerCommand::Add => {
             let id = host.add_broker()?;
             host.wait_serving(id)?;
-            Ok(Reply::with_data(format!("{} up.", brokers_are(&[id])), brokers_json(&[id])))
+            Ok(Reply::with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
         }
         BrokerCommand::Remove { who } => {
             let ids = host.resolve_brokers(who)?;
             for id in &ids {
                 remove_broker(host, *id)?;
             }
-            Ok(Reply::with_data(format!("{} no longer part of the cluster.", brokers_are(&ids)), brokers_json(&ids)))
+            Ok(Reply::with_data(
+                format!("{} no longer part of the cluster.", format_brokers_are(&ids)),
+                brokers_json(&ids),
+            ))
         }
         BrokerCommand::List => Ok(format_broker_list(&host.list_brokers())),
     }
 }
 
-fn format_broker_list(brokers: &[BrokerInfo]) -> Reply {
-    let line = |broker: &BrokerInfo| {
-        let BrokerInfo { id, port, leaders, .. } = broker;
+fn format_broker_list(brokers: &[BrokerListEntry]) -> Reply {
+    let line = |broker: &BrokerListEntry| {
+        let BrokerListEntry { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
         format!("{id:>2}  port {port:<5}  {rack}leads {leaders:<4}  {}", broker.state.description())
     };
-    let data = |broker: &BrokerInfo| {
+    let data = |broker: &BrokerListEntry| {
         let reason = if let BrokerState::Crashed { message } = &broker.state { Some(message) } else { None };
         json!({
             "broker": broker.id.0, "port": broker.port, "state": broker.state.name(), "reason": reason,
@@ -126,7 +135,7 @@ fn format_broker_list(brokers: &[BrokerInfo]) -> Reply {
 }
 
 /// Removes a broker without replicas that is not a voter.
-fn remove_broker(host: &mut impl Host, id: BrokerId) -> Result<(), Reply> {
+fn remove_broker(host: &mut impl ClusterHost, id: BrokerId) -> Result<(), Reply> {
     host.check_removal_allowed()?;
     let image = host.metadata_image().ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
     // A broker whose disk was replaced may not vote now, and will again.
@@ -140,12 +149,12 @@ fn remove_broker(host: &mut impl Host, id: BrokerId) -> Result<(), Reply> {
             return Err(Reply::failed(reason));
         }
     }
-    host.stop_broker(id, StopMode::Stop);
+    host.stop_broker(id, BrokerStopMode::Stop);
     let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
     let result =
         host.transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request)).map_err(Reply::failed)?;
     match result {
-        Response::UnregisterBroker(response) if response.error_code == 0 => Ok(host.forget_broker(id)?),
+        Response::UnregisterBroker(response) if response.error_code == 0 => Ok(host.remove_broker(id)?),
         Response::UnregisterBroker(response) => {
             let message = response.error_message.map(|text| text.to_string()).unwrap_or_default();
             Err(Reply::failed(format!("the controller refuses (error {}): {message}", response.error_code)))

@@ -10,21 +10,21 @@ mod chaos;
 mod faults;
 mod lifecycle;
 pub mod pipelines;
+mod record_sample;
 mod status;
-mod tap;
 
 pub use status::{ClusterStatus, PartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, Command, DisplayRecord, DropCommand, LinkCommand, PartitionArg, Predicate, Reply,
-    TopicCommand, UserCommand,
+    BrokerSelector, ClockCommand, ClusterPredicate, Command, DisplayRecord, DropCommand, LinkCommand, PartitionArg,
+    Reply, TopicCommand, UserCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{NameFilter, ReportScope};
-use kafkarium_observer::view::{BrokerState, Pipelines, ReadRequest};
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicReadRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::{self, WorkloadClients};
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ pub type CommandResult = Result<Reply, Reply>;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProcessState {
+pub enum BrokerProcessState {
     Running,
     /// It is frozen, and continues later.
     Suspended,
@@ -45,7 +45,7 @@ pub enum ProcessState {
 
 /// How a broker's process is ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StopMode {
+pub enum BrokerStopMode {
     /// Controlled shutdown: it hands its partitions over.
     Stop,
     /// kill −9.
@@ -56,7 +56,7 @@ pub enum StopMode {
 
 /// A broker as `broker list` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerInfo {
+pub struct BrokerListEntry {
     pub id: BrokerId,
     /// Where it listens.
     pub port: u16,
@@ -69,40 +69,40 @@ pub struct BrokerInfo {
 }
 
 /// What a host can do with its brokers, their links, disks and clocks, without checking whether it makes sense.
-pub trait Host {
+pub trait ClusterHost {
     /// Executes commands that only this kind of host has, or refuses them: time, single messages, planted bugs. `None`: it is a command like any other.
-    fn execute_specific(&mut self, command: &Command) -> Option<Reply>;
+    fn execute_host_command(&mut self, command: &Command) -> Option<Reply>;
 
     /// The brokers that a selector means now, or an error message if there is none. It waits for a leader that is
     /// about to be elected.
     ///
     /// # Errors
-    /// If there is none, in words.
+    /// A message if there is none.
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
     fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T;
     /// What clients do with topics.
-    fn pipelines(&mut self) -> Pipelines;
+    fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why they cannot be read.
-    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
-    /// Lets time pass until a statement is true, for `within` at most.
-    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult;
+    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
+    /// Lets time pass until a predicate is true, for `within` at most.
+    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
 
     /// The newest metadata that a broker has; `None` if none runs.
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
     /// What a broker's process does; `None` if there is no such broker.
-    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState>;
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState>;
     /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
     /// Every broker, by id.
-    fn list_brokers(&mut self) -> Vec<BrokerInfo>;
+    fn list_brokers(&mut self) -> Vec<BrokerListEntry>;
 
     /// Ends a broker's process; returns when it has ended.
-    fn stop_broker(&mut self, id: BrokerId, how: StopMode);
+    fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode);
     /// Freezes a broker's process, or lets it continue.
     fn set_suspended(&mut self, id: BrokerId, is_suspended: bool);
     /// Ends a broker's process and gives it an empty disk.
@@ -113,7 +113,7 @@ pub trait Host {
     /// Starts a broker's process, if it has none.
     ///
     /// # Errors
-    /// If it cannot be started, in words.
+    /// A message if it cannot be started.
     fn start_broker(&mut self, id: BrokerId) -> Result<(), String>;
     /// Waits until a broker answers and is unfenced.
     ///
@@ -136,10 +136,10 @@ pub trait Host {
     ///
     /// # Errors
     /// If its folder cannot be removed.
-    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String>;
+    fn remove_broker(&mut self, id: BrokerId) -> Result<(), String>;
 
     /// Begins or ends a fault of links between brokers that exist.
-    fn change_links(&mut self, command: &LinkCommand);
+    fn apply_link_command(&mut self, command: &LinkCommand);
     /// Drops the next messages of a kind.
     fn drop_next(&mut self, command: &DropCommand);
     /// Whether the brokers use disks.
@@ -150,19 +150,24 @@ pub trait Host {
         Ok(())
     }
     /// Begins or ends a fault of a broker's disk.
-    fn change_disk(&mut self, id: BrokerId, fault: DiskFault);
+    fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault);
     /// Damages data that a broker has stored. Returns what, if it is known.
     ///
     /// # Errors
     /// If there is nothing to damage.
-    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String>;
+    fn corrupt_data(
+        &mut self,
+        id: BrokerId,
+        partition: Option<PartitionId>,
+        offset: Option<i64>,
+    ) -> Result<String, String>;
     /// Sets how far a broker's wall clock is ahead, in milliseconds.
     fn skew_clock(&mut self, id: BrokerId, ms: i64);
     /// Gives brokers new certificates, which have expired or not; all of them, or those with these ids.
     ///
     /// # Errors
     /// If they have none.
-    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+    fn reissue_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
         let _ = (ids, is_expired);
         Err(NOT_SECURED_ERROR.to_owned())
     }
@@ -170,7 +175,7 @@ pub trait Host {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    fn change_user(&mut self, command: &UserCommand) -> Result<(), String> {
+    fn apply_user_command(&mut self, command: &UserCommand) -> Result<(), String> {
         let _ = command;
         Err(NOT_SECURED_ERROR.to_owned())
     }
@@ -183,7 +188,7 @@ pub trait Host {
     }
     /// Ends every fault, except that brokers are down, and faults of users.
     fn heal(&mut self);
-    /// How often that was done: `chaos` ends when the number rises.
+    /// How often `heal` was called: `chaos` ends when the number rises.
     fn heal_count(&mut self) -> u64;
     /// The cluster's time.
     fn cluster_time(&self) -> Instant;
@@ -199,7 +204,7 @@ pub trait Host {
     fn clear_undo(&mut self);
 
     /// The clients that commands start.
-    fn clients(&mut self) -> Box<dyn WorkloadClients + '_>;
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_>;
     /// A client for requests to the brokers.
     ///
     /// # Errors
@@ -219,17 +224,17 @@ pub enum DiskFault {
     Full,
     /// It answers every read and write with an error.
     Failing,
-    /// Nothing.
+    /// No fault.
     None,
 }
 
-/// Carries out a command.
-pub fn execute(host: &mut impl Host, command: &Command) -> Reply {
+/// Executes a command.
+pub fn execute(host: &mut impl ClusterHost, command: &Command) -> Reply {
     try_execute(host, command).unwrap_or_else(|failed| failed)
 }
 
-fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
-    if let Some(reply) = host.execute_specific(command) {
+fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult {
+    if let Some(reply) = host.execute_host_command(command) {
         return Ok(reply);
     }
     match command {
@@ -254,24 +259,24 @@ fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
         }),
         Command::Cert(command) => faults::execute_cert(host, command),
         Command::User(command) if !matches!(command, UserCommand::Scram(_)) => {
-            host.change_user(command)?;
+            host.apply_user_command(command)?;
             Ok(Reply::done(format!("`{}` is done.", Command::User(command.clone()))))
         }
         Command::Chaos { seed, lasts } => chaos::run(host, *seed, *lasts),
-        Command::Heal => faults::heal(host),
+        Command::Heal => faults::execute_heal(host),
         Command::Undo => match host.take_undo()? {
             Some(undo) => Ok(undo_reply(&undo, execute(host, &undo))),
             None => Err(Reply::failed("there is nothing to undo")),
         },
-        Command::Demo => Ok(commands::execute_demo(&mut *host.clients())),
-        Command::Produce(command) => Ok(commands::execute_produce(&mut *host.clients(), command)),
-        Command::Consume(command) => Ok(commands::execute_consume(&mut *host.clients(), command)),
+        Command::Demo => Ok(commands::execute_demo(&mut *host.workload_clients())),
+        Command::Produce(command) => Ok(commands::execute_produce(&mut *host.workload_clients(), command)),
+        Command::Consume(command) => Ok(commands::execute_consume(&mut *host.workload_clients(), command)),
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
         Command::Status => Ok(status::execute_status(host)),
         Command::Pipelines { name, tapping } => {
             let observed = host.pipelines();
-            let read = &mut |request: &ReadRequest, max| host.read_records(request, max);
+            let read = &mut |request: &TopicReadRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
         other => {
@@ -279,18 +284,18 @@ fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
                 && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
             {
                 // Before the deletion, so that none of our loads creates it again.
-                host.clients().on_topic_deleted(name);
+                host.workload_clients().on_topic_deleted(name);
             }
             if other.cancels_all_moves() {
-                host.clients().stop_movers();
+                host.workload_clients().stop_reassigners();
             }
-            let mut asker = host.transport()?;
-            if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut *asker) {
-                drop(asker);
-                rest.into_iter().for_each(|mover| host.clients().start_mover(mover));
+            let mut transport = host.transport()?;
+            if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut *transport) {
+                drop(transport);
+                rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
                 return Ok(reply);
             }
-            let reply = kafkarium_admin::run(other, &mut *asker);
+            let reply = kafkarium_admin::run(other, &mut *transport);
             Ok(reply.unwrap_or_else(|| {
                 Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
             }))
@@ -306,7 +311,7 @@ fn undo_reply(undo: &Command, reply: Reply) -> Reply {
     }
 }
 
-fn execute_wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -> Reply {
+fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
         return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
@@ -315,11 +320,11 @@ fn execute_wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
-pub(super) fn report_scope(predicate: &Predicate) -> ReportScope {
+pub(super) fn report_scope(predicate: &ClusterPredicate) -> ReportScope {
     match predicate {
         // Applications are distinguished by their groups.
-        Predicate::Applications { .. } => ReportScope::default(),
-        Predicate::Measure { partition, .. } => {
+        ClusterPredicate::Applications { .. } => ReportScope::default(),
+        ClusterPredicate::PartitionMetric { partition, .. } => {
             ReportScope { partitions: NameFilter::One(partition.topic.clone()), ..ReportScope::BROKERS }
         }
         other => {
@@ -329,7 +334,7 @@ pub(super) fn report_scope(predicate: &Predicate) -> ReportScope {
     }
 }
 
-fn execute_expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
+fn execute_expect(host: &mut impl ClusterHost, predicate: &ClusterPredicate) -> Reply {
     let PredicateResult { holds, observed } =
         host.query_cluster(&report_scope(predicate), |cluster| predicate.check(cluster));
     if holds {
@@ -339,7 +344,7 @@ fn execute_expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
 }
 
 /// Applies a change to each of these brokers.
-fn for_each_broker<H: Host>(
+fn for_each_broker<H: ClusterHost>(
     host: &mut H,
     selector: &BrokerSelector,
     mut act: impl FnMut(&mut H, BrokerId) -> Result<(), String>,
@@ -351,7 +356,7 @@ fn for_each_broker<H: Host>(
     Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
-fn partition_id(host: &mut impl Host, named: &PartitionArg) -> Result<PartitionId, String> {
+fn partition_id(host: &mut impl ClusterHost, named: &PartitionArg) -> Result<PartitionId, String> {
     let image = host.metadata_image();
     let found = image.as_ref().and_then(|image| {
         let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);
@@ -366,7 +371,7 @@ fn format_ids(ids: &[BrokerId]) -> String {
 }
 
 /// `Broker 1 is`, `Brokers 1, 3 are`.
-fn brokers_are(ids: &[BrokerId]) -> String {
+fn format_brokers_are(ids: &[BrokerId]) -> String {
     if ids.len() == 1 { format!("Broker {} is", ids[0]) } else { format!("Brokers {} are", format_ids(ids)) }
 }
 

@@ -1,11 +1,11 @@
 //! `pipelines`: a table of the applications that write and read topics, or the details of one.
 
-use super::{CommandResult, tap};
+use super::{CommandResult, record_sample};
 use kafkarium_admin::format_table;
 use kafkarium_command::values::pluralize;
 use kafkarium_command::{PipelineRecordsArgs, Reply};
 use kafkarium_engine::time::format_duration;
-use kafkarium_observer::view::{Application, PipelineEdge, Pipelines, format_client_metrics};
+use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, format_client_metrics};
 use serde_json::{Value, json};
 
 /// The text for an unknown value.
@@ -16,10 +16,10 @@ const UNKNOWN: &str = "-";
 /// # Errors
 /// If there is no such application, or it does not use a topic that is named.
 pub fn execute_pipelines(
-    pipelines: &Pipelines,
+    pipelines: &PipelineGraph,
     name: Option<&str>,
-    tapping: &PipelineRecordsArgs,
-    read: tap::RecordReader,
+    records_args: &PipelineRecordsArgs,
+    read: record_sample::ReadRecordsFn,
 ) -> CommandResult {
     let Some(name) = name else { return Ok(format_overview(pipelines)) };
     let Some(one) = pipelines.application(name) else {
@@ -28,8 +28,8 @@ pub fn execute_pipelines(
             if names.is_empty() { "no application does".to_owned() } else { format!("these do: {}", names.join(", ")) };
         return Err(Reply::failed(format!("no application {name} writes or reads anything: {there}")));
     };
-    if tapping.records {
-        tap::execute_tap(pipelines, one, tapping, read)
+    if records_args.records {
+        record_sample::execute_sample(pipelines, one, records_args, read)
     } else {
         Ok(Reply::with_data(format_application(one), to_json(one)))
     }
@@ -39,7 +39,7 @@ fn to_json(value: impl serde::Serialize) -> Value {
     serde_json::to_value(value).unwrap_or_else(|error| json!({ "error": error.to_string() }))
 }
 
-fn format_overview(pipelines: &Pipelines) -> Reply {
+fn format_overview(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
         return Reply::with_data("No client has written or read in the last minute.", to_json(pipelines));
     }
@@ -47,8 +47,8 @@ fn format_overview(pipelines: &Pipelines) -> Reply {
     for one in &pipelines.applications {
         let mut name = one.name.to_string();
         let edges = one.reads.iter().map(|edge| ("reads", edge)).chain(one.writes.iter().map(|edge| ("writes", edge)));
-        for (does, edge) in edges.filter(|(_, edge)| !edge.own) {
-            rows.push(edge_row(std::mem::take(&mut name), does, edge));
+        for (access, edge) in edges.filter(|(_, edge)| !edge.own) {
+            rows.push(edge_row(std::mem::take(&mut name), access, edge));
         }
     }
     let heading = ["APPLICATION", "", "TOPIC", "RECORDS/S", "BYTES/S", "WAIT", "AGE"];
@@ -60,13 +60,13 @@ fn format_overview(pipelines: &Pipelines) -> Reply {
     Reply::with_data(lines.join("\n"), to_json(pipelines))
 }
 
-fn edge_row(name: String, does: &str, edge: &PipelineEdge) -> Vec<String> {
+fn edge_row(name: String, access: &str, edge: &PipelineEdge) -> Vec<String> {
     let format_number = |number: Option<u64>| number.map_or_else(|| UNKNOWN.to_owned(), |number| number.to_string());
     let age = edge.age_ms.map_or_else(|| UNKNOWN.to_owned(), format_duration);
     let topic = edge.topic.to_string();
     vec![
         name,
-        does.to_owned(),
+        access.to_owned(),
         topic,
         format_number(edge.records_per_s),
         format_number(edge.bytes_per_s),
@@ -75,7 +75,7 @@ fn edge_row(name: String, does: &str, edge: &PipelineEdge) -> Vec<String> {
     ]
 }
 
-fn format_application(one: &Application) -> String {
+fn format_application(one: &PipelineApplication) -> String {
     let joined = |names: &[std::sync::Arc<str>]| names.join(", ");
     let processes = one.processes.iter().map(|process| format!("{} ({})", process.name, process.pid));
     let details = [
@@ -94,8 +94,8 @@ fn format_application(one: &Application) -> String {
     ];
     let edges = one.reads.iter().map(|edge| ("reads", edge)).chain(one.writes.iter().map(|edge| ("writes", edge)));
     let rows: Vec<Vec<String>> = edges
-        .map(|(does, edge)| {
-            let mut row = edge_row(if edge.own { "its own".to_owned() } else { String::new() }, does, edge);
+        .map(|(access, edge)| {
+            let mut row = edge_row(if edge.own { "its own".to_owned() } else { String::new() }, access, edge);
             row.rotate_left(1);
             row
         })

@@ -1,6 +1,6 @@
 //! `status`: the health of the cluster in a few lines.
 
-use super::Host;
+use super::ClusterHost;
 use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
@@ -35,7 +35,7 @@ impl ClusterStatus<'_> {
 
     /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it knows.
     pub fn describe(&self, headline: String, describe_state: impl Fn(&BrokerState) -> String) -> (Vec<String>, Value) {
-        let (racks_line, racks) = racks::describe(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
+        let (racks_line, racks) = racks::describe_racks(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
         let mut lines: Vec<String> = [headline].into_iter().chain(racks_line).collect();
         let not_running = self.brokers.iter().filter(|(_, state, _)| **state != BrokerState::Running);
         lines.extend(not_running.map(|(id, state, _)| format!("broker {id}: {}", describe_state(state))));
@@ -68,7 +68,7 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
 }
 
 /// Brokers, partitions, faults, and the state of our own records.
-pub(super) fn execute_status(host: &mut impl Host) -> Reply {
+pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
     let brokers = host.list_brokers();
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
     let (controller, [leaderless, out_of_sync, faults], ledger) =

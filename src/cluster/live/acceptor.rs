@@ -2,13 +2,13 @@
 //!
 //! Invariant: while a broker is suspended, only the kernel accepts connections, as for a stopped process.
 //!
-//! Not here: connections (`conn.rs`).
+//! Not here: connections (`connection.rs`).
 
-use crate::live::conn::Connection;
-use crate::live::conn_tasks::serve_connection;
-use crate::live::extra_listener::ListenerEndpoint;
+use crate::live::connection::ClientConnection;
+use crate::live::connection_tasks::serve_connection;
+use crate::live::extra_listener::BrokerListener;
 use crate::live::history::HostEvent;
-use crate::live::service::Service;
+use crate::live::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
 use std::net::TcpListener as StdListener;
@@ -21,70 +21,70 @@ use tokio::net::TcpListener;
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The bound ports of a broker.
-pub struct BoundPorts {
+pub struct BrokerSockets {
     /// The one that the cluster knows.
     pub first: StdListener,
     /// Those of its other listeners.
-    pub others: Vec<(StdListener, ListenerEndpoint)>,
+    pub others: Vec<(StdListener, BrokerListener)>,
 }
 
 /// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
-struct AcceptingPort {
+struct AcceptSocket {
     listener: TcpListener,
     _open: Sender<()>,
 }
 
-/// Accepts and serves until the service is shut. `endpoint`: the listener that it is, if that is not the plain one. Call it inside the runtime.
+/// Accepts and serves until the socket server is shut down. `endpoint`: the listener that it is, if that is not the plain one. Call it inside the runtime.
 ///
 /// # Errors
 /// If the runtime cannot watch the socket.
 pub fn start_accepting(
     port: StdListener,
-    service: &Arc<Service>,
-    endpoint: Option<ListenerEndpoint>,
+    service: &Arc<SocketServer>,
+    endpoint: Option<BrokerListener>,
 ) -> io::Result<()> {
     let (open, closed) = channel();
-    let port = AcceptingPort { listener: TcpListener::from_std(port)?, _open: open };
+    let port = AcceptSocket { listener: TcpListener::from_std(port)?, _open: open };
     let task = tokio::spawn(accept_loop(port, Arc::clone(service), endpoint));
-    service.accept_with(task.abort_handle(), closed);
+    service.add_acceptor(task.abort_handle(), closed);
     Ok(())
 }
 
-async fn accept_loop(port: AcceptingPort, service: Arc<Service>, endpoint: Option<ListenerEndpoint>) {
+async fn accept_loop(port: AcceptSocket, service: Arc<SocketServer>, endpoint: Option<BrokerListener>) {
     let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
     loop {
-        service.gate.wait_open().await;
+        service.read_gate.wait_open().await;
         match port.listener.accept().await {
             Ok((stream, peer)) => {
                 let Some(permit) = service.host.connection_limit.acquire(is_secured) else {
                     let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
                     service.host.emit(HostEvent::ClientRefused { peer, reason });
-                    if let Some(text) = service.host.connection_limit.warning() {
+                    if let Some(text) = service.host.connection_limit.rejection_warning() {
                         service.host.emit(HostEvent::Warning { text });
                     }
                     continue;
                 };
-                if let Some(delay) = service.addresses.throttle(service.host.clock.now(), peer.ip()) {
+                if let Some(delay) = service.connection_limiter.throttle(service.host.clock.now(), peer.ip()) {
                     tokio::spawn(async move {
                         tokio::time::sleep(delay).await;
                         drop((stream, permit));
                     });
                     continue;
                 }
-                // Small answers must not wait for larger ones.
+                // Small responses must not wait for larger ones.
                 drop(stream.set_nodelay(true));
                 // This detects a client whose machine is gone, also while it waits for a response.
                 drop(socket2::SockRef::from(&stream).set_keepalive(true));
                 let id = ConnectionId(service.host.next_unique_id());
-                let (link, requests) = (Arc::clone(&service.link), Arc::clone(&service.requests));
-                let connection = Arc::new(Connection::new(id, peer, stream, link, requests, endpoint.clone()));
+                let (link, requests) = (Arc::clone(&service.link), Arc::clone(&service.request_metrics));
+                let connection = Arc::new(ClientConnection::new(id, peer, stream, link, requests, endpoint.clone()));
                 let serving = serve_connection(Arc::clone(&service), connection);
                 tokio::spawn(async move {
                     serving.await;
                     drop(permit);
                 });
             }
-            // One connection's trouble, or too many open files.
+            // An error of one connection, or too many open files.
             Err(_) => tokio::time::sleep(ACCEPT_BACKOFF).await,
         }
     }
@@ -93,26 +93,27 @@ async fn accept_loop(port: AcceptingPort, service: Arc<Service>, endpoint: Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::ClientLink;
+    use crate::live::client_link::ClientLinkFaults;
     use crate::live::flow_control::PERMIT_BYTES;
-    use crate::live::host::BrokerHost;
+    use crate::live::host::LiveHostState;
     use crate::live::ports::{bind, reserve_port};
     use kafkarium_protocol::frame::FrameSplitter;
     use kafkarium_protocol::ids::BrokerId;
     use std::net::SocketAddr;
 
     #[test]
-    fn the_port_of_a_service_that_was_shut_can_be_bound_at_once() {
+    fn the_port_of_a_closed_server_can_be_bound_at_once() {
         let Some(reserved) = reserve_port(SocketAddr::from(([127, 0, 0, 1], 0))) else { return };
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         let _inside = runtime.enter();
-        let host = Arc::new(BrokerHost::for_tests());
-        let link = Arc::new(ClientLink::new(Arc::clone(&host), BrokerId(1)));
-        let service = Arc::new(Service::new(host, Arc::default(), link, PERMIT_BYTES, FrameSplitter::default(), None));
+        let host = Arc::new(LiveHostState::for_tests());
+        let link = Arc::new(ClientLinkFaults::new(Arc::clone(&host), BrokerId(1)));
+        let service =
+            Arc::new(SocketServer::new(host, Arc::default(), link, PERMIT_BYTES, FrameSplitter::default(), None));
         for _ in 0..100 {
             let port = bind(reserved.address).expect("nobody listens there");
             start_accepting(port, &service, None).expect("it accepts");
-            service.shut(true);
+            service.shut_down(true);
             service.await_closed();
         }
     }

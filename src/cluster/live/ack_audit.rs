@@ -10,14 +10,14 @@
 //!
 //! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
 
-use crate::live::mailbox::ControlMessage;
+use crate::live::mailbox::BrokerControl;
 use crate::live::supervisor::Supervisor;
 use kafka_protocol::messages::ProduceResponse;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::LogRead;
+use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
-use kafkarium_observer::cluster_api::{LostRange, TopicLedger};
+use kafkarium_observer::cluster_api::{LostOffsetRange, TopicLedger};
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -29,7 +29,7 @@ use std::sync::mpsc::channel;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// This many receipts are kept, over all partitions, and as many again until the next clean-up: 32 MiB.
+/// This many fingerprints are kept, over all partitions, and as many again until the next clean-up: 32 MiB.
 const TRACKED_MAX: usize = 1 << 20;
 /// The most batch headers that a broker checks at a time.
 const CHECK_BATCHES_MAX: usize = 2_048;
@@ -63,7 +63,7 @@ impl BatchFingerprint {
 pub struct UnackedBatches(BTreeMap<PartitionId, VecDeque<BatchFingerprint>>);
 
 impl UnackedBatches {
-    /// Takes in an event of a leader.
+    /// Handles an event of a leader.
     pub fn on_event(&mut self, event: &EventKind) {
         let EventKind::Appended { partition, first, last, crc, .. } = event else { return };
         let batches = self.0.entry(*partition).or_default();
@@ -88,10 +88,10 @@ impl UnackedBatches {
         batches.remove(at)
     }
 
-    /// Notes the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed before it answered, is read from the log.
+    /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed before it answered, is read from the log.
     pub fn acknowledge(
         &mut self,
-        receipts: &AckAudit,
+        audit: &AckAudit,
         (broker, store): (&Broker, &BrokerStore),
         response: &ProduceResponse,
     ) {
@@ -105,9 +105,9 @@ impl UnackedBatches {
                 let id = PartitionId::new(id, partition.index);
                 let own = self.remove(id, partition.base_offset);
                 let repeated =
-                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !receipts.contains(id, *it));
-                if let Some(receipt) = own.or_else(repeated) {
-                    receipts.record(id, receipt);
+                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.contains(id, *it));
+                if let Some(fingerprint) = own.or_else(repeated) {
+                    audit.record(id, fingerprint);
                 }
             }
         }
@@ -116,14 +116,14 @@ impl UnackedBatches {
 
 /// The acknowledged batches of one partition, by the result of their check.
 #[derive(Debug, Default)]
-struct PartitionAudit {
+struct PartitionAckAudit {
     /// Records that were acknowledged.
     acked: u64,
     /// Not compared yet with the log of the current leader.
-    waiting: VecDeque<BatchFingerprint>,
-    /// Batches that it has,
+    unchecked: VecDeque<BatchFingerprint>,
+    /// The batches that the leader has.
     present: VecDeque<BatchFingerprint>,
-    /// ... and batches that it does not have.
+    /// The batches that the leader lacks.
     missing: Vec<BatchFingerprint>,
     /// The leader epoch of these results.
     epoch: i32,
@@ -131,25 +131,25 @@ struct PartitionAudit {
     is_known: bool,
 }
 
-impl PartitionAudit {
+impl PartitionAckAudit {
     fn len(&self) -> usize {
-        self.waiting.len() + self.present.len() + self.missing.len()
+        self.unchecked.len() + self.present.len() + self.missing.len()
     }
 
-    /// Takes in the results for the first receipts that wait.
-    fn apply_results(&mut self, verdict: CheckResult) {
-        if verdict.epoch > self.epoch {
-            self.epoch = verdict.epoch;
+    /// Applies the results for the first unchecked batches.
+    fn apply_results(&mut self, result: AuditResult) {
+        if result.epoch > self.epoch {
+            self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
             let again: Vec<BatchFingerprint> = self.missing.drain(..).chain(self.present.drain(..)).collect();
-            self.waiting.extend(again);
+            self.unchecked.extend(again);
         }
-        for status in verdict.statuses {
-            let Some(receipt) = self.waiting.pop_front() else { return };
+        for status in result.statuses {
+            let Some(fingerprint) = self.unchecked.pop_front() else { return };
             match status {
-                BatchStatus::Present => self.present.push_back(receipt),
-                BatchStatus::Missing => self.missing.push(receipt),
-                BatchStatus::Expired => {}
+                AckedBatchStatus::Present => self.present.push_back(fingerprint),
+                AckedBatchStatus::Missing => self.missing.push(fingerprint),
+                AckedBatchStatus::Expired => {}
             }
         }
     }
@@ -159,8 +159,8 @@ impl PartitionAudit {
 #[derive(Debug, Default)]
 pub struct AckAudit {
     is_enabled: AtomicBool,
-    partitions: Mutex<BTreeMap<PartitionId, PartitionAudit>>,
-    /// Receipts since the last clean-up, in case no check follows.
+    partitions: Mutex<BTreeMap<PartitionId, PartitionAckAudit>>,
+    /// Batches added since the last clean-up, in case no check follows.
     added_since_prune: AtomicUsize,
     /// One check at a time.
     checking: Mutex<()>,
@@ -168,73 +168,73 @@ pub struct AckAudit {
 
 /// The result for a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BatchStatus {
+enum AckedBatchStatus {
     Present,
     Missing,
     /// Retention or compaction has removed it.
     Expired,
 }
 
-/// A leader's results for the first receipts that wait.
+/// A leader's results for the first unchecked batches of a partition.
 #[derive(Debug, PartialEq, Eq)]
-struct CheckResult {
+struct AuditResult {
     epoch: i32,
-    statuses: Vec<BatchStatus>,
+    statuses: Vec<AckedBatchStatus>,
 }
 
-/// The first receipts of partitions that a broker leads.
-type CheckRequest = Vec<(PartitionId, Vec<BatchFingerprint>)>;
+/// The first unchecked batches of the partitions that a broker leads.
+type AuditRequest = Vec<(PartitionId, Vec<BatchFingerprint>)>;
 
 impl AckAudit {
-    /// Follows all acknowledged records from now on.
+    /// Tracks all acknowledged records from now on.
     pub fn enable(&self) {
         self.is_enabled.store(true, Ordering::Relaxed);
     }
 
-    /// Whether acknowledged records are followed.
+    /// Whether acknowledged records are tracked.
     pub fn is_enabled(&self) -> bool {
         self.is_enabled.load(Ordering::Relaxed)
     }
 
-    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAudit>> {
+    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAckAudit>> {
         self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a batch was acknowledged before.
-    fn contains(&self, id: PartitionId, receipt: BatchFingerprint) -> bool {
+    fn contains(&self, id: PartitionId, fingerprint: BatchFingerprint) -> bool {
         let partitions = self.partitions();
         partitions.get(&id).is_some_and(|audit| {
             // A repeated batch is among the last.
-            let followed = audit.waiting.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
-            followed.into_iter().any(|known| *known == receipt)
+            let followed = audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
+            followed.into_iter().any(|known| *known == fingerprint)
         })
     }
 
-    fn record(&self, id: PartitionId, receipt: BatchFingerprint) {
+    fn record(&self, id: PartitionId, fingerprint: BatchFingerprint) {
         let mut partitions = self.partitions();
         let audit = partitions.entry(id).or_default();
-        audit.acked += receipt.record_count();
-        audit.waiting.push_back(receipt);
+        audit.acked += fingerprint.record_count();
+        audit.unchecked.push_back(fingerprint);
         if self.added_since_prune.fetch_add(1, Ordering::Relaxed) >= TRACKED_MAX {
             self.evict_oldest(&mut partitions);
         }
     }
 
-    /// Forgets receipts beyond the limit, first the oldest that were found.
-    fn evict_oldest(&self, partitions: &mut BTreeMap<PartitionId, PartitionAudit>) {
+    /// Drops batches beyond the limit, first the oldest that were found.
+    fn evict_oldest(&self, partitions: &mut BTreeMap<PartitionId, PartitionAckAudit>) {
         self.added_since_prune.store(0, Ordering::Relaxed);
-        let tracked: usize = partitions.values().map(PartitionAudit::len).sum();
-        let beyond = tracked.saturating_sub(TRACKED_MAX);
-        for audit in partitions.values_mut().filter(|_| beyond > 0) {
-            let share = (audit.len() * beyond).div_ceil(tracked);
+        let tracked: usize = partitions.values().map(PartitionAckAudit::len).sum();
+        let excess = tracked.saturating_sub(TRACKED_MAX);
+        for audit in partitions.values_mut().filter(|_| excess > 0) {
+            let share = (audit.len() * excess).div_ceil(tracked);
             let present = share.min(audit.present.len());
             audit.present.drain(..present);
-            let waiting = (share - present).min(audit.waiting.len());
-            audit.waiting.drain(..waiting);
+            let waiting = (share - present).min(audit.unchecked.len());
+            audit.unchecked.drain(..waiting);
         }
     }
 
-    /// Forgets receipts beyond the limit, and partitions that were deleted.
+    /// Drops batches beyond the limit, and partitions that were deleted.
     fn prune(&self, image: &MetadataImage) {
         let mut partitions = self.partitions();
         partitions.retain(|id, audit| {
@@ -245,22 +245,22 @@ impl AckAudit {
         self.evict_oldest(&mut partitions);
     }
 
-    /// The receipts that each leader checks next. `all`: also for partitions where none wait, which may have a new leader. `silent`: partitions to leave out.
-    fn next_requests(
+    /// The batches that each leader checks next. `all`: also for partitions where none wait, which may have a new leader. `silent`: partitions to leave out.
+    fn next_checks(
         &self,
         image: &MetadataImage,
         all: bool,
         silent: &BTreeSet<PartitionId>,
-    ) -> BTreeMap<BrokerId, CheckRequest> {
-        let mut requests: BTreeMap<BrokerId, (CheckRequest, usize)> = BTreeMap::new();
+    ) -> BTreeMap<BrokerId, AuditRequest> {
+        let mut requests: BTreeMap<BrokerId, (AuditRequest, usize)> = BTreeMap::new();
         for (id, audit) in self.partitions().iter().filter(|(id, _)| !silent.contains(id)) {
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
             let (request, count) = requests.entry(leader).or_default();
-            let receipts: Vec<BatchFingerprint> =
-                audit.waiting.iter().copied().take(CHECK_BATCHES_MAX.saturating_sub(*count)).collect();
-            if all || !receipts.is_empty() {
-                *count += receipts.len();
-                request.push((*id, receipts));
+            let fingerprints: Vec<BatchFingerprint> =
+                audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX.saturating_sub(*count)).collect();
+            if all || !fingerprints.is_empty() {
+                *count += fingerprints.len();
+                request.push((*id, fingerprints));
             }
         }
         requests
@@ -270,11 +270,11 @@ impl AckAudit {
             .collect()
     }
 
-    fn apply_results(&self, verdicts: Vec<(PartitionId, CheckResult)>) {
+    fn apply_results(&self, results: Vec<(PartitionId, AuditResult)>) {
         let mut partitions = self.partitions();
-        for (id, verdict) in verdicts {
+        for (id, result) in results {
             if let Some(audit) = partitions.get_mut(&id) {
-                audit.apply_results(verdict);
+                audit.apply_results(result);
             }
         }
     }
@@ -287,21 +287,21 @@ impl AckAudit {
             let ledger = topics
                 .entry(topic.name.clone())
                 .or_insert_with(|| TopicLedger { topic: topic.name.clone(), ..TopicLedger::default() });
-            let records = |receipts: &mut dyn Iterator<Item = &BatchFingerprint>| {
-                receipts.map(|receipt| receipt.record_count()).sum::<u64>()
+            let records = |fingerprints: &mut dyn Iterator<Item = &BatchFingerprint>| {
+                fingerprints.map(|fingerprint| fingerprint.record_count()).sum::<u64>()
             };
             ledger.acked += audit.acked;
             ledger.lost += records(&mut audit.missing.iter());
             // A leader that does not answer may have lost them.
             let unconfirmed = audit.present.iter().filter(|_| !responded.contains(id));
-            ledger.unchecked += records(&mut audit.waiting.iter().chain(unconfirmed));
+            ledger.unchecked += records(&mut audit.unchecked.iter().chain(unconfirmed));
             let mut missing = audit.missing.clone();
-            missing.sort_unstable_by_key(|receipt| receipt.base_offset);
+            missing.sort_unstable_by_key(|fingerprint| fingerprint.base_offset);
             let runs = missing.chunk_by(|one, next| one.last_offset() + 1 >= next.base_offset);
-            let range = |run: &[BatchFingerprint]| LostRange {
+            let range = |run: &[BatchFingerprint]| LostOffsetRange {
                 partition: id.partition,
                 first_offset: run[0].base_offset,
-                last_offset: run.iter().map(|receipt| receipt.last_offset()).max().unwrap_or(0),
+                last_offset: run.iter().map(|fingerprint| fingerprint.last_offset()).max().unwrap_or(0),
             };
             let capacity = LOST_RANGES_MAX.saturating_sub(ledger.losses.len());
             ledger.losses.extend(runs.take(capacity).map(range));
@@ -322,7 +322,7 @@ fn batch_at(broker: &Broker, store: &BrokerStore, id: PartitionId, base_offset: 
         ControlFlow::Break(())
     };
     store.scan(broker.leader_log(id)?.log, base_offset, visit).ok()?;
-    found.filter(|receipt| receipt.base_offset == base_offset)
+    found.filter(|fingerprint| fingerprint.base_offset == base_offset)
 }
 
 /// Looks for acknowledged batches in a broker's log; `None`: it is not the leader, or cannot read.
@@ -330,32 +330,33 @@ fn check_partition(
     broker: &Broker,
     store: &BrokerStore,
     id: PartitionId,
-    receipts: &[BatchFingerprint],
-) -> Option<CheckResult> {
+    fingerprints: &[BatchFingerprint],
+) -> Option<AuditResult> {
     let led = broker.leader_log(id)?;
-    let fates = find_batches(receipts, led.clean_end, |from, visit| store.scan(led.log, from, visit).is_ok())?;
-    Some(CheckResult { epoch: led.leader_epoch, statuses: fates })
+    let statuses = find_batches(fingerprints, led.clean_end, |from, visit| store.scan(led.log, from, visit).is_ok())?;
+    Some(AuditResult { epoch: led.leader_epoch, statuses })
 }
 
 /// Looks for batches among the headers that `scan` visits from an offset on. Retention or compaction may have removed those before `clean_end`.
 fn find_batches(
-    receipts: &[BatchFingerprint],
+    fingerprints: &[BatchFingerprint],
     clean_end: i64,
     scan: impl FnOnce(i64, &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>) -> bool,
-) -> Option<Vec<BatchStatus>> {
-    let mut statuses = vec![BatchStatus::Expired; receipts.len()];
-    let mut sought: Vec<usize> = (0..receipts.len()).filter(|at| receipts[*at].base_offset >= clean_end).collect();
-    sought.sort_unstable_by_key(|at| receipts[*at].base_offset);
-    sought.iter().for_each(|at| statuses[*at] = BatchStatus::Missing);
+) -> Option<Vec<AckedBatchStatus>> {
+    let mut statuses = vec![AckedBatchStatus::Expired; fingerprints.len()];
+    let mut sought: Vec<usize> =
+        (0..fingerprints.len()).filter(|at| fingerprints[*at].base_offset >= clean_end).collect();
+    sought.sort_unstable_by_key(|at| fingerprints[*at].base_offset);
+    sought.iter().for_each(|at| statuses[*at] = AckedBatchStatus::Missing);
     let Some(first) = sought.first() else { return Some(statuses) };
     let mut rest = sought.iter().copied().peekable();
-    let could_read = scan(receipts[*first].base_offset, &mut |header| {
-        while let Some(at) = rest.next_if(|at| receipts[*at].base_offset <= header.base_offset) {
-            let receipt = receipts[at];
-            if (receipt.base_offset, receipt.last_offset(), receipt.crc)
+    let could_read = scan(fingerprints[*first].base_offset, &mut |header| {
+        while let Some(at) = rest.next_if(|at| fingerprints[*at].base_offset <= header.base_offset) {
+            let fingerprint = fingerprints[at];
+            if (fingerprint.base_offset, fingerprint.last_offset(), fingerprint.crc)
                 == (header.base_offset, header.last_offset(), header.crc)
             {
-                statuses[at] = BatchStatus::Present;
+                statuses[at] = AckedBatchStatus::Present;
             }
         }
         if rest.peek().is_none() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -365,49 +366,49 @@ fn find_batches(
 
 impl Supervisor {
     /// What was acknowledged and what of it is lost, after checking for up to `limit`.
-    pub(super) fn audit(&self, limit: Duration) -> Vec<TopicLedger> {
-        let receipts = &self.host.ack_audit;
-        let _one = receipts.checking.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(super) fn audit_acked(&self, limit: Duration) -> Vec<TopicLedger> {
+        let ack_audit = &self.host.ack_audit;
+        let _one = ack_audit.checking.lock().unwrap_or_else(PoisonError::into_inner);
         let until = Instant::now() + limit;
         let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
         loop {
             self.refresh_groups(Some(Vec::new()));
-            let image = std::sync::Arc::clone(self.host.watch().observer.image());
-            receipts.prune(&image);
-            let requests = receipts.next_requests(&image, is_first, &silent);
+            let image = std::sync::Arc::clone(self.host.live_observer().observer.image());
+            ack_audit.prune(&image);
+            let requests = ack_audit.next_checks(&image, is_first, &silent);
             silent.extend(requests.values().flatten().map(|(id, _)| *id));
             let receivers: Vec<_> =
-                requests.into_iter().filter_map(|(leader, request)| self.send_check(leader, request)).collect();
+                requests.into_iter().filter_map(|(leader, request)| self.send_audit_request(leader, request)).collect();
             let responses = receivers.into_iter().filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok());
-            let verdicts: Vec<(PartitionId, CheckResult)> = responses.flatten().collect();
-            for (id, _) in &verdicts {
+            let results: Vec<(PartitionId, AuditResult)> = responses.flatten().collect();
+            for (id, _) in &results {
                 silent.remove(id);
                 responded.insert(*id);
             }
-            let is_over = verdicts.is_empty() || Instant::now() >= until;
-            receipts.apply_results(verdicts);
+            let is_over = results.is_empty() || Instant::now() >= until;
+            ack_audit.apply_results(results);
             if is_over {
-                return receipts.report(&image, &responded);
+                return ack_audit.report(&image, &responded);
             }
             is_first = false;
         }
     }
 
-    fn send_check(
+    fn send_audit_request(
         &self,
         leader: BrokerId,
-        request: CheckRequest,
-    ) -> Option<std::sync::mpsc::Receiver<Vec<(PartitionId, CheckResult)>>> {
+        request: AuditRequest,
+    ) -> Option<std::sync::mpsc::Receiver<Vec<(PartitionId, AuditResult)>>> {
         let (reply, receiver) = channel();
         let check = move |broker: &Broker, store: &BrokerStore| {
             let compared = request
                 .into_iter()
-                .filter_map(|(id, receipts)| Some((id, check_partition(broker, store, id, &receipts)?)));
+                .filter_map(|(id, fingerprints)| Some((id, check_partition(broker, store, id, &fingerprints)?)));
             // The caller may have given up.
             drop(reply.send(compared.collect()));
         };
         let slots = self.slots();
-        slots.get(&leader)?.mailbox.send_control(ControlMessage::Inspect(Box::new(check))).then_some(receiver)
+        slots.get(&leader)?.mailbox.send_control(BrokerControl::Inspect(Box::new(check))).then_some(receiver)
     }
 }
 
@@ -430,43 +431,43 @@ mod tests {
         }
     }
 
-    fn statuses_of(receipts: &[BatchFingerprint], clean_end: i64, log: &[BatchHeader]) -> Vec<BatchStatus> {
+    fn statuses_of(fingerprints: &[BatchFingerprint], clean_end: i64, log: &[BatchHeader]) -> Vec<AckedBatchStatus> {
         let scan = |from, visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>| {
             let _ = log.iter().filter(|header| header.last_offset() >= from).try_for_each(visit);
             true
         };
-        find_batches(receipts, clean_end, scan).expect("it can be read")
+        find_batches(fingerprints, clean_end, scan).expect("it can be read")
     }
 
     #[test]
     fn a_batch_is_lost_if_its_offset_is_empty_or_has_another() {
-        use BatchStatus::{Expired, Missing, Present};
+        use AckedBatchStatus::{Expired, Missing, Present};
         let log = [batch_header(10, 1), batch_header(20, 2), batch_header(30, 9)];
-        let receipts = [fingerprint(20, 2), fingerprint(10, 1), fingerprint(30, 3), fingerprint(40, 4)];
-        assert_eq!(statuses_of(&receipts, 0, &log), [Present, Present, Missing, Missing]);
-        assert_eq!(statuses_of(&receipts, 20, &log), [Present, Expired, Missing, Missing]);
-        assert_eq!(statuses_of(&receipts, 50, &log), [Expired; 4]);
+        let fingerprints = [fingerprint(20, 2), fingerprint(10, 1), fingerprint(30, 3), fingerprint(40, 4)];
+        assert_eq!(statuses_of(&fingerprints, 0, &log), [Present, Present, Missing, Missing]);
+        assert_eq!(statuses_of(&fingerprints, 20, &log), [Present, Expired, Missing, Missing]);
+        assert_eq!(statuses_of(&fingerprints, 50, &log), [Expired; 4]);
         assert_eq!(
             statuses_of(&[fingerprint(30, 3), fingerprint(30, 9)], 0, &log),
             [Missing, Present],
             "two were promised one place"
         );
-        assert_eq!(find_batches(&receipts, 0, |_, _| false), None, "who cannot read knows nothing");
+        assert_eq!(find_batches(&fingerprints, 0, |_, _| false), None, "a failed read gives no result");
     }
 
     #[test]
     fn a_new_leader_is_checked_for_every_batch_again() {
-        use BatchStatus::{Missing, Present};
-        let mut audit = PartitionAudit {
-            waiting: VecDeque::from([fingerprint(0, 1), fingerprint(10, 2)]),
-            ..PartitionAudit::default()
+        use AckedBatchStatus::{Missing, Present};
+        let mut audit = PartitionAckAudit {
+            unchecked: VecDeque::from([fingerprint(0, 1), fingerprint(10, 2)]),
+            ..PartitionAckAudit::default()
         };
-        audit.apply_results(CheckResult { epoch: 0, statuses: vec![Present, Missing] });
-        assert_eq!((audit.present.len(), audit.missing.len(), audit.waiting.len()), (1, 1, 0));
-        audit.waiting.push_back(fingerprint(20, 3));
-        audit.apply_results(CheckResult { epoch: 1, statuses: vec![Present] });
-        assert_eq!((audit.present.len(), audit.missing.len(), audit.waiting.len()), (1, 0, 2));
-        audit.apply_results(CheckResult { epoch: 1, statuses: vec![Present, Missing] });
+        audit.apply_results(AuditResult { epoch: 0, statuses: vec![Present, Missing] });
+        assert_eq!((audit.present.len(), audit.missing.len(), audit.unchecked.len()), (1, 1, 0));
+        audit.unchecked.push_back(fingerprint(20, 3));
+        audit.apply_results(AuditResult { epoch: 1, statuses: vec![Present] });
+        assert_eq!((audit.present.len(), audit.missing.len(), audit.unchecked.len()), (1, 0, 2));
+        audit.apply_results(AuditResult { epoch: 1, statuses: vec![Present, Missing] });
         assert_eq!(
             (audit.present.len(), audit.missing.as_slice()),
             (2, &[fingerprint(0, 1)][..]),
@@ -476,18 +477,18 @@ mod tests {
 
     #[test]
     fn an_audit_that_never_runs_evicts_the_oldest_batches() {
-        let receipts = AckAudit::default();
+        let audit = AckAudit::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in 0..2 * TRACKED_MAX as i64 + 10 {
-            receipts.record(partition, fingerprint(first * 10, 1));
+            audit.record(partition, fingerprint(first * 10, 1));
         }
-        let partitions = receipts.partitions();
+        let partitions = audit.partitions();
         assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);
-        assert_eq!(partitions[&partition].waiting.back(), Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1)));
+        assert_eq!(partitions[&partition].unchecked.back(), Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1)));
     }
 
     #[test]
-    fn only_what_is_acknowledged_is_followed() {
+    fn only_acknowledged_batches_are_tracked() {
         let mut written = UnackedBatches::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in [0, 10, 20] {

@@ -85,17 +85,18 @@ mod tests {
 
     #[test]
     fn every_response_has_the_addresses_of_its_listener() {
-        let (broker, inside) = (WireBroker(2), StrBytes::from_static_str("inside"));
+        let (broker, internal) = (WireBroker(2), StrBytes::from_static_str("inside"));
         let fetched =
             |node_endpoints| Response::Fetch(FetchReply { node_endpoints, ..FetchReply::from_error(ErrorCode::None) });
         let endpoint = NodeEndpoint { broker: BrokerId(2), host: "inside".to_owned(), port: 9093, rack: None };
-        let metadata = MetadataResponseBroker::default().with_node_id(broker).with_host(inside.clone()).with_port(9093);
+        let metadata =
+            MetadataResponseBroker::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
         let described =
-            DescribeClusterBroker::default().with_broker_id(broker).with_host(inside.clone()).with_port(9093);
-        let one = FindCoordinatorResponse::default().with_node_id(broker).with_host(inside.clone()).with_port(9093);
-        let many = Coordinator::default().with_node_id(broker).with_host(inside.clone()).with_port(9093);
-        let listener = Listener::default().with_host(inside.clone()).with_port(9093);
-        let produced = ProducedEndpoint::default().with_node_id(broker).with_host(inside).with_port(9093);
+            DescribeClusterBroker::default().with_broker_id(broker).with_host(internal.clone()).with_port(9093);
+        let one = FindCoordinatorResponse::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
+        let many = Coordinator::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);
+        let listener = Listener::default().with_host(internal.clone()).with_port(9093);
+        let produced = ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
         let name =
             ExtraListener::from_advertised(&AdvertisedListener { host: "outside".to_owned(), first_port: 19_092 });
         for response in [
@@ -116,6 +117,10 @@ mod tests {
         assert_eq!(rewrite_addresses(&name, &fetched(Vec::new())), None, "records are not copied");
         let no_coordinator: Response =
             FindCoordinatorResponse::default().with_node_id(WireBroker(-1)).with_port(-1).into();
-        assert_eq!(rewrite_addresses(&name, &no_coordinator), Some(no_coordinator), "nobody has no address");
+        assert_eq!(
+            rewrite_addresses(&name, &no_coordinator),
+            Some(no_coordinator),
+            "a missing coordinator has no address"
+        );
     }
 }

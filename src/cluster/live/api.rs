@@ -20,31 +20,36 @@ const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECTIONS_MAX: usize = 4_096;
 
 /// The `ClusterApi` of a live cluster, which the HTTP server uses.
-struct LiveApi {
+struct LiveClusterApi {
     cluster: LiveCluster,
     /// Connections that are reserved for other programs.
     max_connections: usize,
     encoder: Mutex<JsonEventEncoder>,
     /// Keeps the recording running; `None` if the operating system has no thread for it.
-    _watching: Option<Arc<ObserverThread>>,
+    _observer: Option<Arc<ObserverThread>>,
 }
 
 impl LiveCluster {
     /// Access for the control socket. Unlike [`LiveCluster::api`], it starts no recording and no audit of acknowledgements.
     pub fn control_api(&self) -> Arc<dyn ClusterApi> {
-        Arc::new(LiveApi { cluster: self.clone(), max_connections: 0, encoder: Mutex::default(), _watching: None })
+        Arc::new(LiveClusterApi {
+            cluster: self.clone(),
+            max_connections: 0,
+            encoder: Mutex::default(),
+            _observer: None,
+        })
     }
 
     /// Access for other programs.
     pub fn api(&self) -> Arc<dyn ClusterApi> {
-        let max_connections = self.inner.host.connection_limit.lend(CONNECTIONS_MAX);
+        let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         self.inner.host.ack_audit.enable();
-        let _watching = self.observer_thread().ok();
-        Arc::new(LiveApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _watching })
+        let _observer = self.observer_thread().ok();
+        Arc::new(LiveClusterApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _observer })
     }
 }
 
-impl ClusterApi for LiveApi {
+impl ClusterApi for LiveClusterApi {
     fn execute(&self, command: Command) -> Reply {
         self.cluster.execute(command)
     }
@@ -61,10 +66,10 @@ impl ClusterApi for LiveApi {
         let supervisor = &self.cluster.inner;
         supervisor.refresh_scope(scope);
         let mut report = if scope.is_small() {
-            supervisor.host.watch().observer.report(scope)
+            supervisor.host.live_observer().observer.report(scope)
         } else {
             // On a copy: no other thread waits for it.
-            let copy = supervisor.host.watch().observer.clone_for_recording();
+            let copy = supervisor.host.live_observer().observer.clone_for_recording();
             copy.report(scope)
         };
         let host = supervisor.options.advertised_host();
@@ -73,14 +78,15 @@ impl ClusterApi for LiveApi {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
             broker.address = Some(format_host_port(&host, slot.address.port()));
             if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
-                (counts.requests, counts.took) = (service.requests.counts_by_api(), service.requests.latency());
+                (counts.requests, counts.took) =
+                    (service.request_metrics.counts_by_api(), service.request_metrics.latency());
             }
         }
         report
     }
 
     fn ledger(&self) -> Option<Vec<TopicLedger>> {
-        Some(self.cluster.inner.audit(AUDIT_TIMEOUT))
+        Some(self.cluster.inner.audit_acked(AUDIT_TIMEOUT))
     }
 
     fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
@@ -112,7 +118,7 @@ impl ClusterApi for LiveApi {
     }
 
     fn set_http_url(&self, url: &str) {
-        self.cluster.inner.host.watch().observer.set_http_url(url);
+        self.cluster.inner.host.live_observer().observer.set_http_url(url);
     }
 
     fn max_connections(&self) -> usize {

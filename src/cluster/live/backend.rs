@@ -1,21 +1,22 @@
 //! [`LiveBackend`]: the console's access to a live cluster.
 //!
 //! Invariants: no call waits for a broker. A thread requests snapshots while a port exists, commands run on threads of
-//! their own and reply through [`ConsoleBackend::replies`], and the runtime of the sockets reads records.
+//! their own and reply through [`ConsoleBackend::take_replies`], and the runtime of the sockets reads records.
 //!
 //! Not here: the view (`observation`), and commands (`execute.rs`).
 
 use crate::live::LiveCluster;
 use crate::live::execute::PAUSED_ERROR;
 use crate::live::lesson::LiveLesson;
-use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
+use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply, command_docs, complete, parse_line, resolve_selector,
+    CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
+    resolve_selector,
 };
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
     ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect,
-    ReadRequest, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 /// How often snapshots are requested while there are no events.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(200);
-/// ... and how often at most.
+/// The minimum time between two requests for snapshots.
 const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 
 /// The least time between two runs of the same query.
@@ -33,7 +34,7 @@ const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
 pub struct LiveBackend {
     cluster: LiveCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleRequests,
+    requests: ConsoleTasks,
     _observer: Arc<ObserverThread>,
     /// Whether messages are recorded for it.
     captures_messages: bool,
@@ -55,7 +56,7 @@ impl LiveBackend {
                 .into_iter()
                 .filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
                 .collect(),
-            requests: ConsoleRequests::default(),
+            requests: ConsoleTasks::default(),
             captures_messages: false,
             lesson: None,
         })
@@ -104,14 +105,14 @@ impl LiveCluster {
         if let Some(observer) = observer.upgrade() {
             return Ok(observer);
         }
-        self.inner.host.watch().begin_recording();
+        self.inner.host.live_observer().begin_recording();
         let is_stopped = Arc::new(AtomicBool::new(false));
         let (weak, stopped) = (Arc::downgrade(&self.inner), Arc::clone(&is_stopped));
         std::thread::Builder::new().name("observer".to_owned()).spawn(move || {
             let mut version = 0;
             while !stopped.load(Ordering::Relaxed) {
                 let Some(supervisor) = weak.upgrade() else { return };
-                supervisor.refresh();
+                supervisor.refresh_snapshots();
                 std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
                 version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);
             }
@@ -126,7 +127,7 @@ impl ConsoleBackend for LiveBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.set_capturing(request.wire.is_some());
         let host = &self.cluster.inner.host;
-        let mut view = host.watch().view(request);
+        let mut view = host.live_observer().view(request);
         if let Some(request) = &request.wire {
             let clock = &host.clock;
             let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
@@ -146,11 +147,11 @@ impl ConsoleBackend for LiveBackend {
         Arc::new(view)
     }
 
-    fn changed(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewChange {
         if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
             return ViewChange::State;
         }
-        self.cluster.inner.host.watch().observer.change_since_view()
+        self.cluster.inner.host.live_observer().observer.change_since_last_view()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -158,12 +159,12 @@ impl ConsoleBackend for LiveBackend {
         match parse_line(line) {
             Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_outcome()),
             Err(error) => {
-                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), next: String::new() })
+                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), hint: String::new() })
             }
         }
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         self.requests.replies()
     }
 
@@ -173,24 +174,25 @@ impl ConsoleBackend for LiveBackend {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
         let command = parse_line(line).ok()?;
-        self.cluster.inner.host.watch().observer.predict_effect(&command)
+        self.cluster.inner.host.live_observer().observer.predict_effect(&command)
     }
 
-    fn undo_of(&self, line: &str) -> Option<String> {
+    fn undo_command(&self, line: &str) -> Option<String> {
         let command = parse_line(line).ok()?;
-        let pinned =
-            resolve_selector(command, |selector| self.cluster.inner.host.watch().observer.resolve_brokers(selector))
-                .ok()?;
+        let pinned = resolve_selector(command, |selector| {
+            self.cluster.inner.host.live_observer().observer.resolve_brokers(selector)
+        })
+        .ok()?;
         pinned.undo().map(|undo| undo.to_string())
     }
 
-    fn complete(&self, line: &str) -> Completion {
-        complete(line, &self.cluster.inner.host.watch().observer)
+    fn complete(&self, line: &str) -> LineCompletion {
+        complete(line, &self.cluster.inner.host.live_observer().observer)
     }
 
     fn command_history(&self) -> Result<CommandHistory, String> {
         let inner = &self.cluster.inner;
-        let topics = inner.host.watch().observer.topic_create_commands();
+        let topics = inner.host.live_observer().observer.topic_create_commands();
         Ok(CommandHistory {
             topics,
             brokers: inner.options.brokers,
@@ -209,16 +211,16 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.cluster.inner.host.watch().observer.topic_summaries(containing, limit)
+        self.cluster.inner.host.live_observer().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         let inner = &self.cluster.inner;
         let rejection = inner.host.clock.is_paused().then(|| PAUSED_ERROR.to_owned());
         self.requests.produce(&inner.workload, draft, rejection)
     }
 
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
         self.requests.open_reader(&self.cluster.inner.workload, request)
     }
 
@@ -249,11 +251,11 @@ impl ConsoleBackend for LiveBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.watch().observer.event_log_json()));
+        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.live_observer().observer.event_log_json()));
         self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
     }
 
-    fn sql(&self) -> Option<SqlState> {
+    fn sql_state(&self) -> Option<SqlQueryState> {
         self.requests.sql_state()
     }
 

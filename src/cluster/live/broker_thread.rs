@@ -8,26 +8,26 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::live::ack_audit::UnackedBatches;
-use crate::live::conn::Connection;
+use crate::live::connection::ClientConnection;
 use crate::live::faults::DiskFaults;
-use crate::live::history::{ExitReason, HostEvent};
-use crate::live::host::BrokerHost;
-use crate::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
-use crate::live::service::Service;
-use crate::live::status::{BrokerPhase, BrokerStatus};
+use crate::live::history::{BrokerExitReason, HostEvent};
+use crate::live::host::LiveHostState;
+use crate::live::mailbox::{BrokerControl, BrokerExitMode, BrokerMailbox, MailboxItem};
+use crate::live::socket_server::SocketServer;
+use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogInfo, LogRead, RequestToken, SequenceCounters};
-use kafkarium_engine::observe::{Event, EventKind};
+use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary};
+use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::quota::image::QuotaImage;
-use kafkarium_observer::client_counters::ClientCounters;
+use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::EventId;
 use kafkarium_storage::{
-    BrokerStore, CrashKind, MemoryStore, StoreError, StoreEvent, StoreListener, StoreOptions, panic_message,
+    BrokerStore, CrashKind, MemoryStore, StoreError, StoreEvent, StoreEventCallback, StoreOptions, panic_message,
 };
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -47,21 +47,21 @@ pub enum StoreLocation {
 }
 
 /// What a broker starts with.
-pub struct BrokerSetup {
+pub struct BrokerThreadSetup {
     /// The broker's configuration.
     pub config: BrokerConfig,
     /// Its store.
     pub location: StoreLocation,
     pub options: StoreOptions,
-    pub host: Arc<BrokerHost>,
+    pub host: Arc<LiveHostState>,
     /// Its mailbox, empty.
-    pub mailbox: Arc<Mailbox>,
+    pub mailbox: Arc<BrokerMailbox>,
     /// Its connections.
-    pub service: Arc<Service>,
+    pub service: Arc<SocketServer>,
     /// Its state, for other threads.
-    pub status: Arc<BrokerStatus>,
+    pub status: Arc<SharedBrokerStatus>,
     /// Its counters from before the restart.
-    pub seqs: SequenceCounters,
+    pub seqs: BrokerSeqCounters,
     /// Its randomness.
     pub rng: Prng,
     /// By how much its wall clock is wrong, in milliseconds.
@@ -72,22 +72,34 @@ pub struct BrokerSetup {
     pub cause: Option<EventId>,
 }
 
-/// What an ended broker leaves.
-pub struct BrokerExit {
-    pub how: ExitReason,
+/// What the thread of a broker returns when it ends.
+pub struct BrokerThreadResult {
+    pub reason: BrokerExitReason,
     /// Its store, if that was in memory.
     pub memory: Option<MemoryStore>,
     /// Its counters.
-    pub seqs: SequenceCounters,
+    pub seqs: BrokerSeqCounters,
     /// What is left of its logs.
-    pub logs: Vec<LogInfo>,
+    pub logs: Vec<StoreLogSummary>,
 }
 
 /// Runs a broker. Call on a thread of its own; `ready` is called once it takes part.
-pub fn run_broker(setup: BrokerSetup, ready: impl FnOnce()) -> BrokerExit {
-    let BrokerSetup { config, location, options, host, mailbox, service, status, seqs, rng, skew_ms, disk, cause } =
-        setup;
-    let notify: StoreListener = {
+pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThreadResult {
+    let BrokerThreadSetup {
+        config,
+        location,
+        options,
+        host,
+        mailbox,
+        service,
+        status,
+        seqs,
+        rng,
+        skew_ms,
+        disk,
+        cause,
+    } = setup;
+    let notify: StoreEventCallback = {
         let mailbox = Arc::clone(&mailbox);
         Arc::new(move |note| mailbox.push(MailboxItem::Store(note)))
     };
@@ -99,9 +111,9 @@ pub fn run_broker(setup: BrokerSetup, ready: impl FnOnce()) -> BrokerExit {
     let store = match opened {
         Ok(store) => store,
         Err(error) => {
-            let how = crash_reason(&error);
-            host.emit_with_cause(HostEvent::BrokerEnded { broker: config.broker, how: how.clone() }, cause);
-            return BrokerExit { how, memory: None, seqs, logs: Vec::new() };
+            let reason = crash_reason(&error);
+            host.emit_with_cause(HostEvent::BrokerEnded { broker: config.broker, reason: reason.clone() }, cause);
+            return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };
     let control = store.control();
@@ -122,43 +134,43 @@ pub fn run_broker(setup: BrokerSetup, ready: impl FnOnce()) -> BrokerExit {
         status,
         skew_ms,
         in_flight: HashMap::new(),
-        blocked: VecDeque::new(),
+        blocked_produces: VecDeque::new(),
         effects: Vec::new(),
-        written: UnackedBatches::default(),
-        tally: ClientCounters::default(),
+        unacked: UnackedBatches::default(),
+        client_counters: ClientTrafficCounters::default(),
         persisted: None,
         failure: None,
         is_done: false,
         quotas: Arc::default(),
     };
     let outcome = catch_unwind(AssertUnwindSafe(|| {
-        if let Err(how) = thread.recover(config, cause) {
-            return how;
+        if let Err(reason) = thread.recover(config, cause) {
+            return reason;
         }
         thread.host.emit_with_cause(HostEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
-        let finish = thread.run();
-        if matches!(finish, ExitCause::Requested(ExitMode::Close)) {
+        let exit = thread.run();
+        if matches!(exit, LoopExit::Requested(BrokerExitMode::Close)) {
             thread.checkpoint();
         }
-        finish
+        exit
     }));
-    let finish = match outcome {
-        Ok(finish) => finish,
-        Err(panic) => ExitCause::Crash(panic_message(panic.as_ref())),
+    let exit = match outcome {
+        Ok(exit) => exit,
+        Err(panic) => LoopExit::Crash(panic_message(panic.as_ref())),
     };
-    thread.exit(finish)
+    thread.exit(exit)
 }
 
 /// Why the loop ended.
-enum ExitCause {
-    Requested(ExitMode),
+enum LoopExit {
+    Requested(BrokerExitMode),
     ShutdownComplete,
     Crash(String),
 }
 
-/// A request on its way to the broker.
-struct PendingRequest {
+/// A client's request that the broker has not handled yet.
+struct QueuedClientRequest {
     token: RequestToken,
     connection: ConnectionId,
     header: RequestHeader,
@@ -171,21 +183,21 @@ struct BrokerThread {
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
-    seqs: SequenceCounters,
+    seqs: BrokerSeqCounters,
     rng: Prng,
-    host: Arc<BrokerHost>,
-    mailbox: Arc<Mailbox>,
-    service: Arc<Service>,
-    status: Arc<BrokerStatus>,
+    host: Arc<LiveHostState>,
+    mailbox: Arc<BrokerMailbox>,
+    service: Arc<SocketServer>,
+    status: Arc<SharedBrokerStatus>,
     skew_ms: Arc<AtomicI64>,
-    in_flight: HashMap<RequestToken, Arc<Connection>>,
-    /// Produce requests that wait until the store has room, in order.
-    blocked: VecDeque<PendingRequest>,
+    in_flight: HashMap<RequestToken, Arc<ClientConnection>>,
+    /// Produce requests that wait until the store has capacity, in order.
+    blocked_produces: VecDeque<QueuedClientRequest>,
     effects: Vec<Effect>,
-    /// What it has written and not acknowledged yet, while receipts are on.
-    written: UnackedBatches,
+    /// What it has written and not acknowledged yet, while the audit is enabled.
+    unacked: UnackedBatches,
     /// What its clients write and read.
-    tally: ClientCounters,
+    client_counters: ClientTrafficCounters,
     /// Persisted at once, and reported next.
     persisted: Option<u64>,
     failure: Option<String>,
@@ -195,17 +207,17 @@ struct BrokerThread {
 }
 
 impl BrokerThread {
-    fn recover(&mut self, config: BrokerConfig, cause: Option<EventId>) -> Result<(), ExitCause> {
+    fn recover(&mut self, config: BrokerConfig, cause: Option<EventId>) -> Result<(), LoopExit> {
         self.host.add_broker(self.id, Arc::clone(&self.mailbox));
         let recovered = Broker::recover(config, self.broker_and_ctx(cause).1);
-        self.broker = Some(recovered.map_err(|error| ExitCause::Crash(error.to_string()))?);
+        self.broker = Some(recovered.map_err(|error| LoopExit::Crash(error.to_string()))?);
         self.execute_effects();
         self.report_persisted();
         self.publish_status();
         Ok(())
     }
 
-    fn run(&mut self) -> ExitCause {
+    fn run(&mut self) -> LoopExit {
         let mut items = Vec::new();
         let mut inputs_first = false;
         loop {
@@ -214,23 +226,23 @@ impl BrokerThread {
             let mut checked_at = Instant::now();
             for item in items.drain(..) {
                 if let Some(end) = self.handle_controls() {
-                    return ExitCause::Requested(end);
+                    return LoopExit::Requested(end);
                 }
-                self.handle_item(item);
+                self.handle_mailbox_item(item);
                 self.handle_urgent();
                 if checked_at.elapsed() >= TIMER_CHECK_INTERVAL {
                     self.wake_if_due();
                     checked_at = Instant::now();
                 }
                 if let Some(reason) = self.failure.take() {
-                    return ExitCause::Crash(reason);
+                    return LoopExit::Crash(reason);
                 }
                 if self.is_done {
-                    return ExitCause::ShutdownComplete;
+                    return LoopExit::ShutdownComplete;
                 }
             }
             if let Some(end) = self.handle_controls() {
-                return ExitCause::Requested(end);
+                return LoopExit::Requested(end);
             }
             if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
                 // Only once: there may always be new inputs.
@@ -240,7 +252,7 @@ impl BrokerThread {
                 }
             }
             if self.is_done {
-                return ExitCause::ShutdownComplete;
+                return LoopExit::ShutdownComplete;
             }
             self.publish_status();
         }
@@ -256,7 +268,7 @@ impl BrokerThread {
     /// Processes urgent inputs first.
     fn handle_urgent(&mut self) {
         for item in self.mailbox.take_urgent() {
-            self.handle_item(item);
+            self.handle_mailbox_item(item);
         }
     }
 
@@ -265,17 +277,17 @@ impl BrokerThread {
     }
 
     /// Handles snapshots and ends, which wait for nothing.
-    fn handle_controls(&mut self) -> Option<ExitMode> {
+    fn handle_controls(&mut self) -> Option<BrokerExitMode> {
         for control in self.mailbox.take_controls() {
             match control {
-                ControlMessage::Exit(end) => return Some(end),
-                ControlMessage::Inspect(inspect) => {
+                BrokerControl::Exit(end) => return Some(end),
+                BrokerControl::Inspect(inspect) => {
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         inspect(broker, store);
                     }
                 }
-                ControlMessage::Snapshot { scope, reply } => {
-                    self.service.add_accounts(self.tally.take_reports(self.host.clock.now()));
+                BrokerControl::Snapshot { scope, reply } => {
+                    self.service.add_client_reports(self.client_counters.take_reports(self.host.clock.now()));
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
                         drop(reply.send(broker.snapshot(&scope, store, self.host.clock.now())));
@@ -286,7 +298,7 @@ impl BrokerThread {
         None
     }
 
-    fn handle_item(&mut self, item: MailboxItem) {
+    fn handle_mailbox_item(&mut self, item: MailboxItem) {
         match item {
             MailboxItem::Request { connection, token, header, mut request } => {
                 let is_lost = self.host.should_drop_client_message(self.id, false, request.api().name());
@@ -302,34 +314,42 @@ impl BrokerThread {
                 {
                     self.step(None, Input::ProviderKeys(keys));
                 }
-                scale_waits(&mut request, self.host.clock.speed_permille());
+                scale_client_waits(&mut request, self.host.clock.speed_permille());
                 let id = connection.id;
                 if let Some(broker) = &self.broker {
-                    self.tally.on_request((id, token), &header, &request, broker.image(), self.host.clock.now());
+                    self.client_counters.on_request(
+                        (id, token),
+                        &header,
+                        &request,
+                        broker.image(),
+                        self.host.clock.now(),
+                    );
                 }
                 self.in_flight.insert(token, connection);
-                let pending = PendingRequest { token, connection: id, header, request };
-                if matches!(pending.request, Request::Produce(_)) && !(self.blocked.is_empty() && self.has_capacity()) {
-                    self.blocked.push_back(pending);
+                let pending = QueuedClientRequest { token, connection: id, header, request };
+                if matches!(pending.request, Request::Produce(_))
+                    && !(self.blocked_produces.is_empty() && self.has_capacity())
+                {
+                    self.blocked_produces.push_back(pending);
                 } else {
                     self.handle_request(pending);
                 }
             }
-            MailboxItem::ConnectionOpened { connection, arrival } => {
-                self.step(None, Input::ConnectionOpened { connection, arrival });
+            MailboxItem::ConnectionOpened { connection, arrival: info } => {
+                self.step(None, Input::ConnectionOpened { connection, info });
             }
             MailboxItem::ConnectionClosed(connection) => {
                 let id = connection.id;
                 for token in connection.in_flight_tokens() {
                     self.in_flight.remove(&token);
                 }
-                self.blocked.retain(|pending| pending.connection != id);
-                self.tally.on_connection_closed(id);
+                self.blocked_produces.retain(|pending| pending.connection != id);
+                self.client_counters.on_connection_closed(id);
                 self.step(None, Input::ConnectionClosed(id));
             }
             MailboxItem::Peer { from, message } => {
                 if self.host.wire.is_enabled() {
-                    self.host.wire.peer_arrived(self.host.clock.now(), from, self.id, &message);
+                    self.host.wire.record_peer_arrived(self.host.clock.now(), from, self.id, &message);
                 }
                 self.step(message.cause, Input::Peer { from, message });
             }
@@ -337,8 +357,8 @@ impl BrokerThread {
             MailboxItem::Store(StoreEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
             MailboxItem::Store(StoreEvent::HasCapacity) => {
                 self.step(None, Input::StoreHasCapacity);
-                while !self.blocked.is_empty() && self.has_capacity() {
-                    if let Some(pending) = self.blocked.pop_front() {
+                while !self.blocked_produces.is_empty() && self.has_capacity() {
+                    if let Some(pending) = self.blocked_produces.pop_front() {
                         self.handle_request(pending);
                     }
                 }
@@ -352,13 +372,13 @@ impl BrokerThread {
         self.store.as_ref().is_some_and(BrokerStore::has_client_capacity)
     }
 
-    fn handle_request(&mut self, pending: PendingRequest) {
-        let PendingRequest { token, connection, header, request } = pending;
-        let began = self.broker().needs_request_times().then(Instant::now);
+    fn handle_request(&mut self, pending: QueuedClientRequest) {
+        let QueuedClientRequest { token, connection, header, request } = pending;
+        let started_at = self.broker().needs_request_times().then(Instant::now);
         self.step(None, Input::Request { token, connection, header, request });
-        if let (Some(began), Some(broker)) = (began, &mut self.broker) {
-            let took = u64::try_from(began.elapsed().as_nanos()).unwrap_or(u64::MAX);
-            broker.record_request_time(self.host.clock.now(), connection, took);
+        if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
+            let elapsed = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+            broker.record_request_time(self.host.clock.now(), connection, elapsed);
         }
     }
 
@@ -366,7 +386,7 @@ impl BrokerThread {
         self.seqs.event += 1;
         let id = EventId { broker: self.id, seq: self.seqs.event };
         let kind = EventKind::StorageFailed { reason: reason.clone() };
-        if self.host.history.add_event(Event { id, cause: None, at: self.host.clock.now(), kind }) {
+        if self.host.history.add_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
             self.host.history.notify_waiters();
         }
         self.failure = Some(reason);
@@ -402,7 +422,7 @@ impl BrokerThread {
     /// The broker, and the context of a step.
     fn broker_and_ctx(&mut self, cause: Option<EventId>) -> (&mut Option<Broker>, Ctx<'_>) {
         let clock = &self.host.clock;
-        let (now, wall) = (clock.now(), clock.wall(self.skew_ms.load(Ordering::Relaxed)));
+        let (now, wall) = (clock.now(), clock.wall_time(self.skew_ms.load(Ordering::Relaxed)));
         let store = self.store.as_mut().expect("open until the end");
         let cx = Ctx::new(self.id, now, wall, cause, &mut self.rng, store, &mut self.seqs, &mut self.effects);
         (&mut self.broker, cx)
@@ -440,7 +460,7 @@ impl BrokerThread {
                         self.host.jwks.on_login_error(*error);
                     }
                     if self.host.ack_audit.is_enabled() {
-                        self.written.on_event(&event.kind);
+                        self.unacked.on_event(&event.kind);
                     }
                     has_events |= self.host.history.add_event(event);
                 }
@@ -469,7 +489,7 @@ impl BrokerThread {
         if let (Response::Produce(reported), true) = (response, self.host.ack_audit.is_enabled())
             && let (Some(broker), Some(store)) = (&self.broker, &self.store)
         {
-            self.written.acknowledge(&self.host.ack_audit, (broker, store), reported);
+            self.unacked.acknowledge(&self.host.ack_audit, (broker, store), reported);
         }
         if matches!(response, Response::SaslAuthenticate(_)) && self.broker().is_logged_in(connection.id) {
             connection.login.complete();
@@ -480,7 +500,7 @@ impl BrokerThread {
 
     fn record_response(&mut self, connection: ConnectionId, token: RequestToken, response: Option<&Response>) {
         if let Some(broker) = &self.broker {
-            self.tally.on_response((connection, token), response, broker.image(), self.host.clock.now());
+            self.client_counters.on_response((connection, token), response, broker.image(), self.host.clock.now());
         }
     }
 
@@ -495,7 +515,7 @@ impl BrokerThread {
         let broker = self.broker();
         if !Arc::ptr_eq(&self.quotas, &broker.image().quotas) {
             let (quotas, windows) = (Arc::clone(&broker.image().quotas), broker.config().cluster.clients.quota);
-            self.service.addresses.update(&quotas, windows);
+            self.service.connection_limiter.update(&quotas, windows);
             self.quotas = quotas;
         }
         let broker = self.broker();
@@ -505,49 +525,52 @@ impl BrokerThread {
     }
 
     /// Closes the connections. If the end was requested, the caller has reported it.
-    fn disconnect(&self, finish: &ExitCause) {
-        let report = |how: ExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, how }));
-        match finish {
-            ExitCause::Requested(ExitMode::PowerLoss) => self.service.fall_silent(),
-            ExitCause::Requested(ExitMode::Kill) => self.service.shut(true),
-            ExitCause::Requested(ExitMode::Close) => self.service.shut(false),
-            ExitCause::ShutdownComplete => self.service.shut(false),
-            ExitCause::Crash(_) => self.service.shut(true),
+    fn disconnect(&self, exit: &LoopExit) {
+        let report =
+            |reason: BrokerExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, reason }));
+        match exit {
+            LoopExit::Requested(BrokerExitMode::PowerLoss) => self.service.stop_io(),
+            LoopExit::Requested(BrokerExitMode::Kill) => self.service.shut_down(true),
+            LoopExit::Requested(BrokerExitMode::Close) => self.service.shut_down(false),
+            LoopExit::ShutdownComplete => self.service.shut_down(false),
+            LoopExit::Crash(_) => self.service.shut_down(true),
         }
-        let cause = match finish {
-            ExitCause::Requested(_) => None,
-            ExitCause::ShutdownComplete => report(ExitReason::Stopped),
-            ExitCause::Crash(message) => report(ExitReason::Crashed { message: message.clone() }),
+        let cause = match exit {
+            LoopExit::Requested(_) => None,
+            LoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
+            LoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
         };
-        self.host.remove_broker(self.id, !matches!(finish, ExitCause::Requested(ExitMode::PowerLoss)), cause);
+        self.host.remove_broker(self.id, !matches!(exit, LoopExit::Requested(BrokerExitMode::PowerLoss)), cause);
     }
 
     /// Ends the broker, as requested or after a failure.
-    fn exit(mut self, finish: ExitCause) -> BrokerExit {
-        self.disconnect(&finish);
+    fn exit(mut self, loop_exit: LoopExit) -> BrokerThreadResult {
+        self.disconnect(&loop_exit);
         self.mailbox.close();
         let store = self.store.take().expect("open until the end");
         let store_logs = store.logs();
-        let (how, ended) = match finish {
-            ExitCause::ShutdownComplete | ExitCause::Requested(ExitMode::Close) => {
-                (ExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
+        let (reason, ended) = match loop_exit {
+            LoopExit::ShutdownComplete | LoopExit::Requested(BrokerExitMode::Close) => {
+                (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
             }
-            ExitCause::Requested(ExitMode::Kill) => (ExitReason::Killed, store.crash(CrashKind::Kill)),
-            ExitCause::Requested(ExitMode::PowerLoss) => (ExitReason::PowerLost, store.crash(CrashKind::PowerLoss)),
-            ExitCause::Crash(message) => (ExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
+            LoopExit::Requested(BrokerExitMode::Kill) => (BrokerExitReason::Killed, store.crash(CrashKind::Kill)),
+            LoopExit::Requested(BrokerExitMode::PowerLoss) => {
+                (BrokerExitReason::PowerLost, store.crash(CrashKind::PowerLoss))
+            }
+            LoopExit::Crash(message) => (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
         };
-        let (how, logs, memory) = match ended {
-            Ok((logs, memory)) => (how, logs, memory),
+        let (reason, logs, memory) = match ended {
+            Ok((logs, memory)) => (reason, logs, memory),
             Err(error) => (crash_reason(&error), Vec::new(), None),
         };
         self.in_flight.clear();
-        self.status.set_phase(BrokerPhase::Ended(how.clone()));
-        BrokerExit { how, memory, seqs: self.seqs, logs }
+        self.status.set_phase(BrokerThreadPhase::Ended(reason.clone()));
+        BrokerThreadResult { reason, memory, seqs: self.seqs, logs }
     }
 }
 
 /// Scales a client's waits to real time, however slow the brokers' time is.
-fn scale_waits(request: &mut Request, speed_permille: u32) {
+fn scale_client_waits(request: &mut Request, speed_permille: u32) {
     if speed_permille == 1_000 {
         return;
     }
@@ -562,6 +585,6 @@ fn scale_waits(request: &mut Request, speed_permille: u32) {
     }
 }
 
-fn crash_reason(error: &StoreError) -> ExitReason {
-    ExitReason::Crashed { message: error.to_string() }
+fn crash_reason(error: &StoreError) -> BrokerExitReason {
+    BrokerExitReason::Crashed { message: error.to_string() }
 }

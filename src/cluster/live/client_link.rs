@@ -9,8 +9,8 @@
 //! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
 //! broker's process ends, its connections are reset.
 
-use crate::live::flow_control::ReadGate;
-use crate::live::host::BrokerHost;
+use crate::live::flow_control::ReadPauseGate;
+use crate::live::host::LiveHostState;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -18,23 +18,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The network link between one broker and its clients, with its injected faults.
-pub struct ClientLink {
-    host: Arc<BrokerHost>,
+pub struct ClientLinkFaults {
+    host: Arc<LiveHostState>,
     broker: BrokerId,
     is_faulty: AtomicBool,
     is_outbound_stopped: AtomicBool,
-    inbound: ReadGate,
+    inbound: ReadPauseGate,
 }
 
-impl ClientLink {
+impl ClientLinkFaults {
     /// The link of a broker that starts, with the active faults.
-    pub fn new(host: Arc<BrokerHost>, broker: BrokerId) -> ClientLink {
-        let link = ClientLink {
+    pub fn new(host: Arc<LiveHostState>, broker: BrokerId) -> ClientLinkFaults {
+        let link = ClientLinkFaults {
             host,
             broker,
             is_faulty: AtomicBool::new(false),
             is_outbound_stopped: AtomicBool::new(false),
-            inbound: ReadGate::default(),
+            inbound: ReadPauseGate::default(),
         };
         link.reload_faults();
         link
@@ -61,18 +61,18 @@ impl ClientLink {
     }
 
     /// Whether bytes to clients can leave.
-    pub fn may_write(&self) -> bool {
+    pub fn is_writable(&self) -> bool {
         !self.is_outbound_stopped.load(Ordering::SeqCst)
     }
 
     /// When a client's frame of this size arrives if it is sent now.
     pub fn request_arrival(&self, bytes: usize) -> Instant {
-        self.host.client_arrival((CLIENTS, self.broker), bytes)
+        self.host.client_arrival_time((CLIENTS, self.broker), bytes)
     }
 
     /// When a frame of this size reaches its client if it is sent now.
     pub fn response_arrival(&self, bytes: usize) -> Instant {
-        self.host.client_arrival((self.broker, CLIENTS), bytes)
+        self.host.client_arrival_time((self.broker, CLIENTS), bytes)
     }
 
     /// Cluster time now.

@@ -9,7 +9,7 @@
 //! Not here: what follows from it (`pipelines`).
 
 use crate::procfs;
-use kafkarium_observer::client_counters::ConnectionReport;
+use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::observation::client_traffic::LocalProcess;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::BTreeMap;
@@ -19,44 +19,44 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The least time between two searches,
+/// The minimum time between two scans.
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// ... which is also at least this many times the duration of the last one.
+/// The pause after a scan is at least this multiple of its duration.
 const SCAN_BACKOFF_FACTOR: u32 = 50;
 /// The most letters of a name.
 const NAME_MAX: usize = 64;
 
 /// The two ends of a connection, the client's first.
-pub type SocketPair = (SocketAddr, SocketAddr);
+pub type ConnectionAddrs = (SocketAddr, SocketAddr);
 
 /// Maps client connections to the local processes that opened them.
 #[derive(Debug, Default)]
-pub struct ClientProcesses {
+pub struct ClientProcessResolver {
     known: BTreeMap<ConnectionId, Option<LocalProcess>>,
     /// What connections did whose processes were not searched yet.
-    waiting: Vec<ConnectionReport>,
+    waiting: Vec<ConnectionTrafficReport>,
     next_scan: Option<Instant>,
 }
 
-impl ClientProcesses {
-    /// Takes in what connections did. Returns that of connections whose process is known, or cannot be found.
+impl ClientProcessResolver {
+    /// Adds connection reports. Returns those of connections whose process is known, or cannot be found.
     pub fn resolve_pending(
         &mut self,
-        activity: Vec<ConnectionReport>,
-        ends: &BTreeMap<ConnectionId, SocketPair>,
-    ) -> Vec<ConnectionReport> {
+        activity: Vec<ConnectionTrafficReport>,
+        addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,
+    ) -> Vec<ConnectionTrafficReport> {
         self.waiting.extend(activity);
         let is_new = self.waiting.iter().any(|entry| !self.known.contains_key(&entry.connection));
         let now = Instant::now();
         if is_new && self.next_scan.is_none_or(|at| at <= now) {
             let unresolved = self.waiting.iter().map(|entry| entry.connection);
-            let unresolved: BTreeMap<ConnectionId, Option<SocketPair>> =
-                unresolved.filter(|id| !self.known.contains_key(id)).map(|id| (id, ends.get(&id).copied())).collect();
-            self.known.retain(|id, _| ends.contains_key(id));
+            let unresolved: BTreeMap<ConnectionId, Option<ConnectionAddrs>> =
+                unresolved.filter(|id| !self.known.contains_key(id)).map(|id| (id, addrs.get(&id).copied())).collect();
+            self.known.retain(|id, _| addrs.contains_key(id));
             let sockets = socket_inodes(unresolved.values().flatten());
             let mut processes = find_socket_owners(sockets.values().copied().collect());
-            for (id, ends) in unresolved {
-                let socket = ends.and_then(|ends| sockets.get(&ends).copied());
+            for (id, addrs) in unresolved {
+                let socket = addrs.and_then(|addrs| sockets.get(&addrs).copied());
                 self.known.insert(id, socket.and_then(|socket| processes.get_mut(&socket).cloned()));
             }
             self.next_scan = Some(now + SCAN_INTERVAL.max(now.elapsed() * SCAN_BACKOFF_FACTOR));
@@ -79,13 +79,13 @@ impl ClientProcesses {
 }
 
 /// The number of the client's socket of each connection that has both ends on this machine.
-fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a SocketPair>) -> BTreeMap<SocketPair, u64> {
-    let unresolved: BTreeMap<SocketPair, ()> = unresolved.map(|ends| (*ends, ())).collect();
+fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a ConnectionAddrs>) -> BTreeMap<ConnectionAddrs, u64> {
+    let unresolved: BTreeMap<ConnectionAddrs, ()> = unresolved.map(|addrs| (*addrs, ())).collect();
     if unresolved.is_empty() {
         return BTreeMap::new();
     }
     let found = procfs::tcp_sockets().into_iter().map(|socket| ((socket.local, socket.remote), socket.inode));
-    found.filter(|(ends, _)| unresolved.contains_key(ends)).collect()
+    found.filter(|(addrs, _)| unresolved.contains_key(addrs)).collect()
 }
 
 /// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
@@ -183,10 +183,10 @@ mod tests {
     fn the_socket_of_a_connection_is_found() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
-        let ends = (client.local_addr().expect("an address"), client.peer_addr().expect("an address"));
-        let other = (ends.0, SocketAddr::from((Ipv4Addr::LOCALHOST, 1)));
-        let found = socket_inodes([ends, other].iter());
-        assert_eq!(found.keys().collect::<Vec<_>>(), [&ends]);
+        let addrs = (client.local_addr().expect("an address"), client.peer_addr().expect("an address"));
+        let other = (addrs.0, SocketAddr::from((Ipv4Addr::LOCALHOST, 1)));
+        let found = socket_inodes([addrs, other].iter());
+        assert_eq!(found.keys().collect::<Vec<_>>(), [&addrs]);
     }
 
     #[test]

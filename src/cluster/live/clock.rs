@@ -20,11 +20,11 @@ const NORMAL_SPEED: u32 = 1_000;
 /// The clock of a live cluster.
 #[derive(Debug)]
 pub struct LiveClock {
-    state: RwLock<ClockState>,
+    state: RwLock<LiveClockState>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct ClockState {
+struct LiveClockState {
     /// Cluster time at `since`.
     base: Instant,
     /// The real moment from which on cluster time has run at `speed_permille`.
@@ -34,7 +34,7 @@ struct ClockState {
     last_tick: RealInstant,
 }
 
-impl ClockState {
+impl LiveClockState {
     fn time_at(&self, real: RealInstant) -> Instant {
         if self.is_paused {
             return self.base;
@@ -55,7 +55,7 @@ impl Default for LiveClock {
     fn default() -> LiveClock {
         let now = RealInstant::now();
         LiveClock {
-            state: RwLock::new(ClockState {
+            state: RwLock::new(LiveClockState {
                 base: Instant::ZERO,
                 since: now,
                 speed_permille: NORMAL_SPEED,
@@ -67,11 +67,11 @@ impl Default for LiveClock {
 }
 
 impl LiveClock {
-    fn read(&self) -> ClockState {
+    fn read(&self) -> LiveClockState {
         *self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn update<R>(&self, change: impl FnOnce(&mut ClockState, RealInstant) -> R) -> R {
+    fn update<R>(&self, change: impl FnOnce(&mut LiveClockState, RealInstant) -> R) -> R {
         let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
         let now = RealInstant::now();
         change(&mut state, now)
@@ -83,7 +83,7 @@ impl LiveClock {
     }
 
     /// Wall time now, `skew_ms` milliseconds off.
-    pub fn wall(&self, skew_ms: i64) -> WallTime {
+    pub fn wall_time(&self, skew_ms: i64) -> WallTime {
         WallTime(kafkarium_net::wall_ms().saturating_add(skew_ms))
     }
 
@@ -135,8 +135,8 @@ impl LiveClock {
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
     pub fn tick(&self) -> Option<Duration> {
         self.update(|state, now| {
-            let late = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
-            let stalled = (late > STALL_THRESHOLD).then_some(late);
+            let delay = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
+            let stalled = (delay > STALL_THRESHOLD).then_some(delay);
             // `rebase` sees the old tick and so keeps the excess out.
             state.rebase(now);
             state.last_tick = now;
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     /// A clock and the moment that its state calls now.
-    fn state() -> (ClockState, RealInstant) {
+    fn state() -> (LiveClockState, RealInstant) {
         let clock = LiveClock::default();
         let state = clock.read();
         (state, state.since)
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_tick_is_taken_out() {
+    fn a_stall_is_left_out_of_cluster_time() {
         let clock = LiveClock::default();
         clock.update(|state, now| {
             let ago = now - Duration::from_secs(5);

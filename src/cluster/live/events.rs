@@ -9,8 +9,8 @@
 //!
 //! Not here: the source of events.
 
-use crate::event_json::describe;
-use crate::live::{ClusterEvent, ClusterEventKind, ExitReason, FaultCategory, HostEvent, LiveCluster};
+use crate::event_json::name_and_fields;
+use crate::live::{BrokerExitReason, ClusterEvent, ClusterEventSource, FaultCategory, HostEvent, LiveCluster};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -20,7 +20,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Writes facts with the names of their topics, even if a topic was deleted in the meantime.
+/// Encodes events with the names of their topics, even if a topic was deleted in the meantime.
 #[derive(Debug, Default)]
 pub struct JsonEventEncoder {
     /// Of all topics seen so far.
@@ -47,16 +47,16 @@ impl JsonEventEncoder {
         // The brokers are asked once for all names that are missing: a topic may be gone.
         let fetched = OnceCell::new();
         for event in events {
-            if let ClusterEventKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
+            if let ClusterEventSource::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
             let line = match &event.kind {
-                ClusterEventKind::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
+                ClusterEventSource::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
                     let known = self.names.get(&topic);
                     known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
                 }),
-                ClusterEventKind::Host(host) => Some(host_to_json(event.id, event.cause, event.at, host)),
+                ClusterEventSource::Host(host) => Some(host_to_json(event.id, event.cause, event.at, host)),
             };
             if !emit(event, line) {
                 break;
@@ -66,23 +66,23 @@ impl JsonEventEncoder {
     }
 }
 
-/// The line of an event that has this id and cause, and when it was; `None` if it is progress and no fact. `name_of` knows the topics.
+/// The line of an event that has this id and cause, and when it was; `None` if it is progress and no fact. `topic_name` knows the topics.
 fn to_json<'n>(
     (id, cause, at): (EventId, Option<EventId>, Instant),
     kind: &EventKind,
-    name_of: &dyn Fn(TopicId) -> Option<&'n str>,
+    topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
 ) -> Option<Value> {
     if !kind.is_state_change() {
         return None;
     }
-    let (name, mut line) = describe(kind, name_of);
+    let (name, mut line) = name_and_fields(kind, topic_name);
     line["at_ms"] = json!(at.as_millis());
     line["broker"] = broker_json(id.broker);
     line["event"] = json!(name);
-    line["id"] = id_text(id);
-    // A rebalance has a cause in words.
+    line["id"] = event_id_json(id);
+    // A rebalance has its cause as text.
     if let (Some(cause), None) = (cause, line.get("cause")) {
-        line["cause"] = id_text(cause);
+        line["cause"] = event_id_json(cause);
     }
     Some(line)
 }
@@ -90,12 +90,12 @@ fn to_json<'n>(
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
 pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
-    let (name, fields) = describe_host(event);
+    let (name, fields) = host_name_and_fields(event);
     let mut line = json!({
-        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": id_text(id), "what": what_field(event),
+        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
     });
     if let Some(cause) = cause {
-        line["cause"] = id_text(cause);
+        line["cause"] = event_id_json(cause);
     }
     if let (Some(line), Value::Object(fields)) = (line.as_object_mut(), fields) {
         line.extend(fields);
@@ -103,27 +103,27 @@ pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &Ho
     line
 }
 
-/// A fact's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn describe_host(event: &HostEvent) -> (&'static str, Value) {
+/// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
+fn host_name_and_fields(event: &HostEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
         HostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
         HostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
         HostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
-        HostEvent::BrokerEnded { broker, how } => {
+        HostEvent::BrokerEnded { broker, reason: how } => {
             let (how, reason) = match how {
-                ExitReason::Stopped => ("stopped", None),
-                ExitReason::Killed => ("killed", None),
-                ExitReason::PowerLost => ("power_lost", None),
-                ExitReason::Crashed { message } => ("crashed", Some(message)),
+                BrokerExitReason::Stopped => ("stopped", None),
+                BrokerExitReason::Killed => ("killed", None),
+                BrokerExitReason::PowerLost => ("power_lost", None),
+                BrokerExitReason::Crashed { message } => ("crashed", Some(message)),
             };
             ("broker_ended", json!({"subject": broker, "how": how, "reason": reason}))
         }
         HostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
         HostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
         HostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
-        HostEvent::FaultBegan { sort, text, brokers } => {
-            ("fault_began", json!({"sort": fault_name(*sort), "text": text, "brokers": brokers}))
+        HostEvent::FaultBegan { category, text, brokers } => {
+            ("fault_began", json!({"sort": fault_name(*category), "text": text, "brokers": brokers}))
         }
         HostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
         HostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
@@ -137,29 +137,29 @@ fn describe_host(event: &HostEvent) -> (&'static str, Value) {
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
-fn what_field(event: &HostEvent) -> String {
+fn legacy_what_field(event: &HostEvent) -> String {
     let id = |broker: &BrokerId| format!("BrokerId({broker})");
     let (name, fields) = match event {
         HostEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
         HostEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
         HostEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
-        HostEvent::BrokerEnded { broker, how } => {
+        HostEvent::BrokerEnded { broker, reason: how } => {
             let how = match how {
-                ExitReason::Stopped => "Stopped".to_owned(),
-                ExitReason::Killed => "Killed".to_owned(),
-                ExitReason::PowerLost => "PowerLost".to_owned(),
-                ExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
+                BrokerExitReason::Stopped => "Stopped".to_owned(),
+                BrokerExitReason::Killed => "Killed".to_owned(),
+                BrokerExitReason::PowerLost => "PowerLost".to_owned(),
+                BrokerExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
             };
             ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
         }
         HostEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
         HostEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
         HostEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostEvent::FaultBegan { sort, text, brokers } => {
+        HostEvent::FaultBegan { category, text, brokers } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
-            let sort: String = fault_name(*sort).split('_').map(capitalized).collect();
+            let category: String = fault_name(*category).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
-            ("FaultBegan", format!("sort: {sort}, text: {text:?}, brokers: [{brokers}]"))
+            ("FaultBegan", format!("sort: {category}, text: {text:?}, brokers: [{brokers}]"))
         }
         HostEvent::FaultEnded { text, broker } => {
             let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
@@ -174,8 +174,8 @@ fn what_field(event: &HostEvent) -> String {
     format!("{name} {{ {fields} }}")
 }
 
-fn fault_name(sort: FaultCategory) -> &'static str {
-    match sort {
+fn fault_name(category: FaultCategory) -> &'static str {
+    match category {
         FaultCategory::LinkCut => "link_cut",
         FaultCategory::LinkSlow => "link_slow",
         FaultCategory::LinkLossy => "link_lossy",
@@ -192,7 +192,7 @@ fn broker_json(broker: BrokerId) -> Value {
 }
 
 /// `2:17`, the seventeenth event of broker 2; the host's begin with 0.
-fn id_text(id: EventId) -> Value {
+fn event_id_json(id: EventId) -> Value {
     json!(format!("{}:{}", id.broker, id.seq))
 }
 
@@ -263,7 +263,7 @@ mod tests {
         ];
         let event = |(number, kind): (u64, EventKind)| {
             let (id, cause, at) = HEAD;
-            ClusterEvent { number, id, cause, at, kind: ClusterEventKind::Broker(kind) }
+            ClusterEvent { number, id, cause, at, kind: ClusterEventSource::Broker(kind) }
         };
         let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
         let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_host_does_has_fields_beside_its_old_string() {
+    fn a_host_event_has_fields_beside_its_legacy_string() {
         let (id, at) = (EventId { broker: EventId::HOST, seq: 3 }, Instant::from_millis(7));
         let line = host_to_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
@@ -298,8 +298,8 @@ mod tests {
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
-        let how = ExitReason::Crashed { message: "no space".to_owned() };
-        let line = host_to_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), how });
+        let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
+        let line = host_to_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), reason });
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
@@ -312,11 +312,15 @@ mod tests {
         for (event, what) in [
             (HostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
-                HostEvent::BrokerEnded { broker: one, how: ExitReason::Crashed { message: text() } },
+                HostEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
                 r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
             ),
             (
-                HostEvent::FaultBegan { sort: FaultCategory::LinkCut, text: text(), brokers: vec![one, BrokerId(2)] },
+                HostEvent::FaultBegan {
+                    category: FaultCategory::LinkCut,
+                    text: text(),
+                    brokers: vec![one, BrokerId(2)],
+                },
                 r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
             ),
             (
@@ -325,7 +329,7 @@ mod tests {
             ),
             (HostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
         ] {
-            assert_eq!(what_field(&event), what);
+            assert_eq!(legacy_what_field(&event), what);
         }
     }
 }

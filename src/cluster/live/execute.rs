@@ -5,16 +5,18 @@
 //!
 //! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
 
-use crate::execute::{BrokerInfo, DiskFault, Host, ProcessState, StopMode, execute, report_scope, with_http_url};
+use crate::execute::{
+    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, report_scope, with_http_url,
+};
 use crate::live::handle::LiveCluster;
-use crate::live::history::ExitReason;
-use crate::live::status::BrokerPhase;
+use crate::live::history::BrokerExitReason;
+use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::is_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, Command, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit, UserCommand,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropCommand, LinkCommand, Reply, RunLimit, UserCommand,
     resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
@@ -22,7 +24,7 @@ use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::command_history::HistoryEntry;
-use kafkarium_observer::view::{BrokerCard, NewPassword, Pipelines, ReadRequest};
+use kafkarium_observer::view::{BrokerCard, NewPassword, PipelineGraph, TopicReadRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::WorkloadClients;
 use serde_json::Value;
@@ -52,13 +54,13 @@ impl LiveCluster {
             Ok(command) => command,
             Err(reason) => return Reply::failed(reason),
         };
-        let began = supervisor.host.clock.now();
+        let started_at = supervisor.host.clock.now();
         let reply = execute(&mut host, &command);
         if command == Command::Status {
-            let url = supervisor.host.watch().observer.http().map(str::to_owned);
+            let url = supervisor.host.live_observer().observer.http_url().map(str::to_owned);
             return with_http_url(reply, url.as_deref());
         }
-        if !reply.is_done() {
+        if !reply.is_success() {
             return reply;
         }
         supervisor.faults().drop_obsolete_undo(&command);
@@ -70,7 +72,7 @@ impl LiveCluster {
             let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
             let ended_at = so_far(supervisor.host.clock.now());
             supervisor.faults().record_command(HistoryEntry {
-                started_at: so_far(began),
+                started_at: so_far(started_at),
                 ended_at,
                 command: command.redacted(),
             });
@@ -80,16 +82,16 @@ impl LiveCluster {
 
     pub(super) fn recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_groups(None);
-        let recording = self.inner.host.watch().recording();
+        let recording = self.inner.host.live_observer().recording();
         recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
     }
 
     pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.inner.refresh_groups(Some(Vec::new()));
-        Ok(self.inner.host.watch().observer.event_log_json())
+        Ok(self.inner.host.live_observer().observer.event_log_json())
     }
 
-    /// Lets a user log in with a password.
+    /// Sets a user's SCRAM password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         if self.inner.host.clock.is_paused() {
             return Reply::failed(PAUSED_ERROR);
@@ -104,7 +106,7 @@ impl LiveCluster {
         if watching.is_none() {
             self.inner.refresh_scope(&ReportScope::BROKERS);
         }
-        let controller = self.inner.host.watch().observer.controller();
+        let controller = self.inner.host.live_observer().observer.controller();
         let servers = self.inner.internal_servers_from(controller);
         TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
     }
@@ -138,8 +140,8 @@ impl LiveCluster {
     }
 }
 
-impl Host for LiveCluster {
-    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
+impl ClusterHost for LiveCluster {
+    fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Pause => self.execute_pause(true),
             Command::Run { far: RunLimit::Unlimited } => self.execute_pause(false),
@@ -160,7 +162,9 @@ impl Host for LiveCluster {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
         let is_elected = match selector {
             BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
-            BrokerSelector::LeaderOf(partition) => self.inner.host.watch().observer.partition_id(partition).is_some(),
+            BrokerSelector::LeaderOf(partition) => {
+                self.inner.host.live_observer().observer.partition_id(partition).is_some()
+            }
             BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
         };
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
@@ -168,7 +172,7 @@ impl Host for LiveCluster {
             if !matches!(selector, BrokerSelector::Ids(_)) {
                 cluster.inner.refresh_scope(&ReportScope::BROKERS);
             }
-            let found = cluster.inner.host.watch().observer.resolve_brokers(selector);
+            let found = cluster.inner.host.live_observer().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
         })?;
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
@@ -176,53 +180,53 @@ impl Host for LiveCluster {
 
     fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
         self.inner.refresh_scope(scope);
-        check(&self.inner.host.watch().observer)
+        check(&self.inner.host.live_observer().observer)
     }
 
-    fn pipelines(&mut self) -> Pipelines {
+    fn pipelines(&mut self) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_groups(None);
-            let watch = cluster.inner.host.watch();
+            let watch = cluster.inner.host.live_observer();
             (watch.observer.has_client_rates(), watch.observer.pipelines(0))
         })
     }
 
-    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
         }
         self.inner.workload.read_existing(request, max)
     }
 
-    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
+    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         self.poll_until(within, |cluster| {
-            let verdict = cluster.clone().query_cluster(&report_scope(predicate), |query| predicate.check(query));
-            (verdict.holds, verdict)
+            let result = cluster.clone().query_cluster(&report_scope(predicate), |query| predicate.check(query));
+            (result.holds, result)
         })
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
         self.inner.refresh_scope(&ReportScope::BROKERS);
-        Some(Arc::clone(self.inner.host.watch().observer.image()))
+        Some(Arc::clone(self.inner.host.live_observer().observer.image()))
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
         self.inner.slots().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
-            (false, _) => ProcessState::Ended,
-            (true, true) => ProcessState::Suspended,
-            (true, false) => ProcessState::Running,
+            (false, _) => BrokerProcessState::Ended,
+            (true, true) => BrokerProcessState::Suspended,
+            (true, false) => BrokerProcessState::Running,
         })
     }
 
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
         let directory = self.inner.slots().get(&id)?.member.directory;
-        Some((directory, self.inner.roster().voters().contains_key(&id)))
+        Some((directory, self.inner.manifest().voters().contains_key(&id)))
     }
 
-    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
+    fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
         self.inner.refresh_scope(&ReportScope::BROKERS);
-        let cards = self.inner.host.watch().observer.broker_cards(1);
-        let listed = |card: &BrokerCard| BrokerInfo {
+        let cards = self.inner.host.live_observer().observer.broker_cards(1);
+        let listed = |card: &BrokerCard| BrokerListEntry {
             id: card.id,
             port: card.port,
             state: card.state.clone(),
@@ -233,11 +237,11 @@ impl Host for LiveCluster {
         cards.iter().map(listed).collect()
     }
 
-    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
-        match how {
-            StopMode::Stop => self.inner.stop(id),
-            StopMode::Kill => self.inner.kill(id),
-            StopMode::PowerLoss => self.inner.power_loss(id),
+    fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
+        match mode {
+            BrokerStopMode::Stop => self.inner.stop_broker(id),
+            BrokerStopMode::Kill => self.inner.kill(id),
+            BrokerStopMode::PowerLoss => self.inner.power_loss(id),
         };
     }
 
@@ -264,10 +268,12 @@ impl Host for LiveCluster {
         }
         let phase = self.inner.slots().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
-            Some(BrokerPhase::Ended(ExitReason::Crashed { message })) => {
+            Some(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message })) => {
                 Reply::failed(format!("broker {id} crashed: {message}"))
             }
-            Some(BrokerPhase::Ended(_)) | None => Reply::failed(format!("broker {id} was ended before it was up")),
+            Some(BrokerThreadPhase::Ended(_)) | None => {
+                Reply::failed(format!("broker {id} was ended before it was up"))
+            }
             _ => Reply::timed_out(format!(
                 "broker {id} runs and is still fenced after {} s: is there a controller?",
                 START_TIMEOUT.as_secs()
@@ -281,12 +287,12 @@ impl Host for LiveCluster {
         Ok(id)
     }
 
-    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
+    fn remove_broker(&mut self, id: BrokerId) -> Result<(), String> {
         self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
-    fn change_links(&mut self, command: &LinkCommand) {
-        self.inner.change_links(command);
+    fn apply_link_command(&mut self, command: &LinkCommand) {
+        self.inner.apply_link_command(command);
     }
 
     fn drop_next(&mut self, command: &DropCommand) {
@@ -300,7 +306,7 @@ impl Host for LiveCluster {
         Ok(())
     }
 
-    fn change_disk(&mut self, id: BrokerId, fault: DiskFault) {
+    fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
         match fault {
             DiskFault::Slow(by) => self.inner.slow_disk(id, by),
             DiskFault::Full => self.inner.fill_disk(id),
@@ -309,7 +315,12 @@ impl Host for LiveCluster {
         }
     }
 
-    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String> {
+    fn corrupt_data(
+        &mut self,
+        id: BrokerId,
+        partition: Option<PartitionId>,
+        offset: Option<i64>,
+    ) -> Result<String, String> {
         self.inner.corrupt_disk(id, partition, offset)
     }
 
@@ -317,12 +328,12 @@ impl Host for LiveCluster {
         self.inner.skew_clock(id, ms);
     }
 
-    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        self.inner.change_certificates(ids, is_expired)
+    fn reissue_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+        self.inner.reissue_certificates(ids, is_expired)
     }
 
-    fn change_user(&mut self, command: &UserCommand) -> Result<(), String> {
-        self.inner.change_user(command)
+    fn apply_user_command(&mut self, command: &UserCommand) -> Result<(), String> {
+        self.inner.apply_user_command(command)
     }
 
     fn restore_users(&mut self) -> Result<(), String> {
@@ -361,7 +372,7 @@ impl Host for LiveCluster {
         self.inner.faults().clear_undo();
     }
 
-    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
         Box::new(&self.inner.workload)
     }
 

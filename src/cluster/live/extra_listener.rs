@@ -3,15 +3,15 @@
 //! Invariants: a broker keeps this port when it restarts. Clients get the addresses of the listener that they are
 //! connected to.
 //!
-//! Not here: connections (`conn.rs`), and the changed responses (`advertised.rs`).
+//! Not here: connections (`connection.rs`), and the changed responses (`advertised.rs`).
 
 use crate::live::ports;
-use crate::live::start_error::StartError;
+use crate::live::start_error::ClusterStartError;
 use crate::live::tls::TlsSession;
 use crate::options::{AdvertisedListener, ClusterOptions, ListenerOptions};
 use crate::security::authority::CertAuthority;
 use crate::security::cert_resolver::CertResolver;
-use kafkarium_engine::access::{ConnectionInfo, ListenerAuth};
+use kafkarium_engine::access::{ListenerAuth, SecuredConnection};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -26,7 +26,7 @@ pub struct ExtraListener {
     first_port: u16,
     /// How its connections are announced to the broker; `None`: like those of the plain listener.
     security: Option<ListenerSecurity>,
-    ports: Mutex<BTreeMap<BrokerId, BrokerPort>>,
+    ports: Mutex<BTreeMap<BrokerId, ListenerPort>>,
 }
 
 /// The security of a listener.
@@ -45,7 +45,7 @@ struct ListenerSecurity {
 
 /// A broker's port of the listener.
 #[derive(Debug, Default)]
-struct BrokerPort {
+struct ListenerPort {
     /// A free port that it was given, kept while it is down.
     reserved: Option<ports::ReservedPort>,
     port: u16,
@@ -54,13 +54,13 @@ struct BrokerPort {
 
 /// One broker's end of a listener: the listener, and the broker's certificate there.
 #[derive(Debug, Clone)]
-pub struct ListenerEndpoint {
+pub struct BrokerListener {
     pub listener: Arc<ExtraListener>,
     cert_resolver: Option<Arc<CertResolver>>,
 }
 
 /// Every name and address that a client may use for a broker.
-fn host_names(options: &ClusterOptions) -> Vec<String> {
+fn certificate_hosts(options: &ClusterOptions) -> Vec<String> {
     let here = ["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
     let configured = [Some(options.secured_listen.unwrap_or(options.listen).to_string()), options.advertise.clone()];
     let second = options.advertised_listener.as_ref().map(|name| name.host.clone());
@@ -98,14 +98,14 @@ impl ExtraListener {
             first_port: listener.first_port,
             security: Some(ListenerSecurity {
                 listener_name: listener.name.clone(),
-                login: if listener.protocol.has_login() {
+                login: if listener.protocol.uses_sasl() {
                     ListenerAuth::Sasl { mechanisms: listener.mechanisms.clone() }
                 } else {
                     ListenerAuth::None
                 },
-                tls: authority.filter(|_| listener.protocol.is_encrypted()).cloned(),
+                tls: authority.filter(|_| listener.protocol.uses_tls()).cloned(),
                 options: listener.clone(),
-                names: host_names(options),
+                names: certificate_hosts(options),
                 listen: options.secured_listen.filter(|_| listener.is_secured()),
             }),
             ports: Mutex::default(),
@@ -113,7 +113,7 @@ impl ExtraListener {
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 
-    fn ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerPort>> {
+    fn ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ListenerPort>> {
         self.ports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -139,7 +139,7 @@ impl ExtraListener {
     ///
     /// # Errors
     /// If it is in use, or cannot be bound for another reason.
-    pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, StartError> {
+    pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, ClusterStartError> {
         let listen = self.security.as_ref().and_then(|security| security.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
@@ -148,15 +148,15 @@ impl ExtraListener {
             address = reserved.address;
             self.ports().entry(broker).or_default().reserved = Some(reserved);
         }
-        let refused = |error| StartError::Listen { address, error };
+        let refused = |error| ClusterStartError::Listen { address, error };
         let bound = ports::bind(address).map_err(refused)?;
         self.ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
         Ok(bound)
     }
 
-    /// The [`ListenerEndpoint`] of connections to a broker's port.
-    pub fn endpoint(self: &Arc<Self>, broker: BrokerId) -> ListenerEndpoint {
-        ListenerEndpoint { listener: Arc::clone(self), cert_resolver: self.cert_resolver(broker) }
+    /// The [`BrokerListener`] of connections to a broker's port.
+    pub fn endpoint(self: &Arc<Self>, broker: BrokerId) -> BrokerListener {
+        BrokerListener { listener: Arc::clone(self), cert_resolver: self.cert_resolver(broker) }
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
@@ -179,20 +179,20 @@ impl ExtraListener {
     }
 }
 
-impl ListenerEndpoint {
+impl BrokerListener {
     /// The session of a new connection; `None`: it speaks plain text.
     pub fn tls_session(&self) -> Option<TlsSession> {
         self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.config()))
     }
 
     /// Whether clients have to log in with SASL.
-    pub fn has_login(&self) -> bool {
-        self.listener.options().is_some_and(|listener| listener.protocol.has_login())
+    pub fn uses_sasl(&self) -> bool {
+        self.listener.options().is_some_and(|listener| listener.protocol.uses_sasl())
     }
 
     /// The announcement of a client to the broker; `None`: there is none.
-    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<ConnectionInfo>> {
+    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<SecuredConnection>> {
         let ListenerSecurity { listener_name, login, .. } = self.listener.security.as_ref()?;
-        Some(Arc::new(ConnectionInfo { listener: listener_name.clone(), host, auth: login.clone(), certificate }))
+        Some(Arc::new(SecuredConnection { listener: listener_name.clone(), host, auth: login.clone(), certificate }))
     }
 }

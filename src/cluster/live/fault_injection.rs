@@ -5,44 +5,44 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::live::faults::DiskFaults;
-use crate::live::history::{ExitReason, FaultCategory, HostEvent};
-use crate::live::status::BrokerPhase;
+use crate::live::history::{BrokerExitReason, FaultCategory, HostEvent};
+use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::{Supervisor, is_alive};
-use kafkarium_command::link_faults::{CLIENTS, DropRule, LinkFaults};
-use kafkarium_command::values::{LinkSpec, Skew, duration_argument};
-use kafkarium_command::{Command, DropCommand, LinkCommand, MessageDirection, parse_line};
+use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
+use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
+use kafkarium_command::{Command, DropCommand, LinkCommand, RequestOrResponse, parse_line};
 use kafkarium_engine::observe::SnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
 use kafkarium_observer::observation::active_faults::{self, FaultDescription};
 use kafkarium_observer::view::FaultKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use kafkarium_storage::{DamagedBatch, StoreControl};
+use kafkarium_storage::{CorruptedBatch, StoreFaultControl};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl Supervisor {
-    /// Carries out a command about links.
-    pub(super) fn change_links(&self, command: &LinkCommand) {
-        for link in command.link().directed() {
+    /// Executes a command about links.
+    pub(super) fn apply_link_command(&self, command: &LinkCommand) {
+        for link in command.link().directed_links() {
             self.host.change_link(link, |faults| command.apply_to(faults));
         }
-        let touches_clients = command.link().directed().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
+        let touches_clients = command.link().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
         for service in self.slots().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients) {
-            service.look_at_link();
+            service.reload_link_faults();
         }
-        let sort = match command {
+        let category = match command {
             LinkCommand::Cut { .. } => FaultCategory::LinkCut,
             LinkCommand::Delay { .. } | LinkCommand::Throttle { .. } => FaultCategory::LinkSlow,
             _ => FaultCategory::LinkLossy,
         };
         let text = Command::Link(command.clone()).to_string();
-        self.host.watch().end_faults(|fault| self.has_fault_ended(fault));
+        self.host.live_observer().end_faults(|fault| self.has_fault_ended(fault));
         self.emit(match command {
             LinkCommand::Release { .. } | LinkCommand::Heal { .. } => HostEvent::FaultEnded { text, broker: None },
             _ => {
-                let LinkSpec { from, to, .. } = command.link();
-                HostEvent::FaultBegan { sort, text, brokers: from.iter().chain(to).copied().collect() }
+                let LinkSelector { from, to, .. } = command.link();
+                HostEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
             }
         });
     }
@@ -51,13 +51,14 @@ impl Supervisor {
     pub(super) fn has_fault_ended(&self, fault: &str) -> bool {
         self.host.with_links(|links| match parse_line(fault) {
             Ok(Command::Link(began)) => {
-                began.link().directed().into_iter().all(|link| links.faults(link) == LinkFaults::default())
+                began.link().directed_links().into_iter().all(|link| links.faults(link) == LinkFaults::default())
             }
             Ok(Command::Drop(DropCommand::Next { traffic, broker, .. })) => {
-                let (of_responses, api) = (traffic.direction == MessageDirection::Response, traffic.api.to_string());
-                let acts =
-                    |drops: &DropRule| (drops.of_responses, &drops.api, drops.sender) == (of_responses, &api, broker);
-                !links.drops().iter().any(acts)
+                let (of_responses, api) = (traffic.direction == RequestOrResponse::Response, traffic.api.to_string());
+                let acts = |drops: &MessageDropRule| {
+                    (drops.drops_responses, &drops.api, drops.sender) == (of_responses, &api, broker)
+                };
+                !links.drop_rules().iter().any(acts)
             }
             _ => false,
         })
@@ -66,64 +67,66 @@ impl Supervisor {
     /// Drops the next messages of a kind.
     pub(super) fn drop_next(&self, command: &DropCommand) {
         let DropCommand::Next { traffic, broker, count } = command;
-        let of_responses = traffic.direction == MessageDirection::Response;
+        let drops_responses = traffic.direction == RequestOrResponse::Response;
         let api = traffic.api.to_string();
-        self.host.drop_next(DropRule { of_responses, api, sender: *broker, remaining: *count });
+        self.host.drop_next(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
         let text = Command::Drop(command.clone()).to_string();
         self.emit(HostEvent::FaultBegan {
-            sort: FaultCategory::LinkLossy,
+            category: FaultCategory::LinkLossy,
             text,
             brokers: broker.iter().copied().collect(),
         });
     }
 
     /// Makes a disk slow.
-    pub(super) fn slow_disk(&self, id: BrokerId, by: Duration) {
-        self.change_disk(
+    pub(super) fn slow_disk(&self, id: BrokerId, delay: Duration) {
+        self.update_disk_faults(
             id,
             FaultCategory::DiskSlow,
-            Some(format!("disk slow {id} {}", duration_argument(by))),
+            Some(format!("disk slow {id} {}", format_duration_arg(delay))),
             |faults| {
-                faults.delay = by;
+                faults.delay = delay;
             },
         );
     }
 
     /// Makes a disk full.
     pub(super) fn fill_disk(&self, id: BrokerId) {
-        self.change_disk(id, FaultCategory::DiskFault, Some(format!("disk full {id}")), |faults| faults.is_full = true);
+        self.update_disk_faults(id, FaultCategory::DiskFault, Some(format!("disk full {id}")), |faults| {
+            faults.is_full = true
+        });
     }
 
     /// Lets every read and write of a disk fail.
     pub(super) fn fail_disk(&self, id: BrokerId) {
-        self.change_disk(id, FaultCategory::DiskFault, Some(format!("disk fail {id}")), |faults| {
+        self.update_disk_faults(id, FaultCategory::DiskFault, Some(format!("disk fail {id}")), |faults| {
             faults.is_failing = true
         });
     }
 
     /// Ends all faults of a disk.
     pub(super) fn heal_disk(&self, id: BrokerId) {
-        self.change_disk(id, FaultCategory::DiskFault, None, |faults| *faults = DiskFaults::default());
+        self.update_disk_faults(id, FaultCategory::DiskFault, None, |faults| *faults = DiskFaults::default());
     }
 
-    fn change_disk(
+    fn update_disk_faults(
         &self,
         id: BrokerId,
-        sort: FaultCategory,
+        category: FaultCategory,
         begins: Option<String>,
         change: impl FnOnce(&mut DiskFaults),
     ) {
-        let faults = self.faults().change_disk(id, change);
+        let faults = self.faults().update_disk_faults(id, change);
         if let Some(store) = self.slots().get(&id).and_then(|slot| slot.status.store()) {
             store.set_disk_delay(faults.delay);
             store.set_disk_full(faults.is_full);
             store.set_disk_failing(faults.is_failing);
         }
         self.emit(match begins {
-            Some(text) => HostEvent::FaultBegan { sort, text, brokers: vec![id] },
+            Some(text) => HostEvent::FaultBegan { category, text, brokers: vec![id] },
             None => {
                 let ended = ["slow", "full", "fail"].map(|fault| format!("disk {fault} {id}"));
-                self.host.watch().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
+                self.host.live_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
                 HostEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
             }
         });
@@ -148,13 +151,13 @@ impl Supervisor {
             Some(slot) => Some(slot.status.store().ok_or_else(|| format!("broker {id} is starting"))?),
         };
         let damaged = match store {
-            Some(store) => self.corrupt_running(id, &store, partition, offset)?,
-            None => self.corrupt_stopped(id, partition, offset)?,
+            Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
+            None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
         let text = format!("disk corrupt {id}");
-        self.emit(HostEvent::FaultBegan { sort: FaultCategory::DiskFault, text, brokers: vec![id] });
+        self.emit(HostEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
         Ok(match damaged {
-            Some(DamagedBatch { topic, partition, base_offset }) => format!(
+            Some(CorruptedBatch { topic, partition, base_offset }) => format!(
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
                  reader finds it."
             ),
@@ -164,15 +167,18 @@ impl Supervisor {
 
     /// Damages the batch with an offset, or the last one, in a partition, or in the largest. `None`: nothing is flushed
     /// there, so the end of the journal is damaged.
-    fn corrupt_running(
+    fn corrupt_running_broker(
         &self,
         id: BrokerId,
-        store: &StoreControl,
+        store: &StoreFaultControl,
         partition: Option<PartitionId>,
         offset: Option<i64>,
-    ) -> Result<Option<DamagedBatch>, String> {
+    ) -> Result<Option<CorruptedBatch>, String> {
         let broker_state = self
-            .snapshots(&BTreeMap::from([(id, SnapshotScope { groups: Some(Vec::new()), ..SnapshotScope::default() })]))
+            .broker_snapshots(&BTreeMap::from([(
+                id,
+                SnapshotScope { groups: Some(Vec::new()), ..SnapshotScope::default() },
+            )]))
             .into_iter()
             .find(|snapshot| snapshot.broker == id);
         let broker_state = broker_state.ok_or_else(|| format!("broker {id} does not answer"))?;
@@ -182,7 +188,7 @@ impl Supervisor {
             .filter(|replica| partition.is_none_or(|selected| selected == replica.partition));
         let replica = selected.max_by_key(|replica| replica.size_bytes);
         let replica = replica.ok_or_else(|| format!("broker {id} has no such replica"))?;
-        let damaged = store.corrupt(replica.log, offset).map_err(|error| error.to_string())?;
+        let damaged = store.corrupt_batch(replica.log, offset).map_err(|error| error.to_string())?;
         if damaged.is_none() {
             if partition.is_some() {
                 return Err("no such batch is flushed: its next flush is what can be damaged".to_owned());
@@ -191,16 +197,16 @@ impl Supervisor {
         }
         let topic = broker_state.image.topics.get(&replica.partition.topic).map_or("?", |topic| topic.name.as_str());
         let partition = replica.partition.partition;
-        Ok(damaged.map(|base_offset| DamagedBatch { topic: topic.to_owned(), partition, base_offset }))
+        Ok(damaged.map(|base_offset| CorruptedBatch { topic: topic.to_owned(), partition, base_offset }))
     }
 
-    /// As [`Supervisor::corrupt_running`]; where no partition is named, what is in the journal alone comes first.
-    fn corrupt_stopped(
+    /// As [`Supervisor::corrupt_running_broker`]; where no partition is named, what is in the journal alone comes first.
+    fn corrupt_stopped_broker(
         &self,
         id: BrokerId,
         partition: Option<PartitionId>,
         offset: Option<i64>,
-    ) -> Result<Option<DamagedBatch>, String> {
+    ) -> Result<Option<CorruptedBatch>, String> {
         let directory = self.broker_directory(id);
         if partition.is_none() && kafkarium_storage::corrupt_tail(&directory).map_err(|error| error.to_string())? {
             return Ok(None);
@@ -216,25 +222,25 @@ impl Supervisor {
         if let Some(slot) = self.slots().get(&id) {
             slot.skew_ms.store(milliseconds, Ordering::Relaxed);
         }
-        let text = format!("clock skew {id} {}", Skew { millis: milliseconds });
+        let text = format!("clock skew {id} {}", SkewMillis { millis: milliseconds });
         let before = format!("clock skew {id} ");
-        self.host.watch().end_faults(|fault| fault.starts_with(&before));
+        self.host.live_observer().end_faults(|fault| fault.starts_with(&before));
         self.emit(if milliseconds == 0 {
             HostEvent::FaultEnded { text, broker: Some(id) }
         } else {
-            HostEvent::FaultBegan { sort: FaultCategory::Clock, text, brokers: vec![id] }
+            HostEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
         });
     }
 
     /// Ends every fault of links, messages, disks and clocks, and resumes suspended brokers.
     pub(super) fn heal(&self) {
         self.faults().heal_count += 1;
-        let links: Vec<_> = self.host.with_links(|links| links.faulty().map(|(link, _)| link).collect());
+        let links: Vec<_> = self.host.with_links(|links| links.faulty_links().map(|(link, _)| link).collect());
         for link in links {
             self.host.change_link(link, |faults| *faults = LinkFaults::default());
         }
         for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
-            service.look_at_link();
+            service.reload_link_faults();
         }
         self.host.clear_drops();
         let disks: Vec<BrokerId> = self.faults().disks().map(|(id, _)| id).collect();
@@ -249,8 +255,8 @@ impl Supervisor {
                 self.skew_clock(*id, 0);
             }
         }
-        self.renew_expired();
-        self.host.watch().end_all_faults();
+        self.renew_expired_certs();
+        self.host.live_observer().end_all_faults();
         self.emit(HostEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
     }
 
@@ -284,17 +290,17 @@ impl Supervisor {
         let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
         faults.retain_active(&names);
         let since = |text: &str| faults.started_at(text, now).as_millis();
-        active_faults::to_faults(found, since)
+        active_faults::to_displayed_faults(found, since)
     }
 
     fn broker_faults(&self) -> Vec<FaultDescription> {
         let mut found = Vec::new();
         for (id, slot) in self.slots().iter() {
             let down = match slot.status.phase() {
-                BrokerPhase::Ended(ExitReason::Stopped) => Some("stopped"),
-                BrokerPhase::Ended(ExitReason::Killed) => Some("killed"),
-                BrokerPhase::Ended(ExitReason::PowerLost) => Some("without power"),
-                BrokerPhase::Ended(ExitReason::Crashed { .. }) => Some("crashed"),
+                BrokerThreadPhase::Ended(BrokerExitReason::Stopped) => Some("stopped"),
+                BrokerThreadPhase::Ended(BrokerExitReason::Killed) => Some("killed"),
+                BrokerThreadPhase::Ended(BrokerExitReason::PowerLost) => Some("without power"),
+                BrokerThreadPhase::Ended(BrokerExitReason::Crashed { .. }) => Some("crashed"),
                 _ => None,
             };
             if let Some(state) = down {

@@ -30,7 +30,7 @@ pub struct DiskFaults {
 
 /// The active disk and user faults of a live cluster, its undo stack and its command history.
 #[derive(Debug, Default)]
-pub struct FaultState {
+pub struct LiveFaultState {
     disks: BTreeMap<BrokerId, DiskFaults>,
     /// Users whose clients cannot log in, each with its fault.
     pub users: BTreeMap<String, &'static str>,
@@ -43,14 +43,14 @@ pub struct FaultState {
     pub heal_count: u64,
 }
 
-impl FaultState {
+impl LiveFaultState {
     /// The faults of a broker's disk.
-    pub fn disk_of(&self, id: BrokerId) -> DiskFaults {
+    pub fn disk_faults(&self, id: BrokerId) -> DiskFaults {
         self.disks.get(&id).copied().unwrap_or_default()
     }
 
     /// Changes the faults of a broker's disk, and returns them.
-    pub fn change_disk(&mut self, id: BrokerId, change: impl FnOnce(&mut DiskFaults)) -> DiskFaults {
+    pub fn update_disk_faults(&mut self, id: BrokerId, change: impl FnOnce(&mut DiskFaults)) -> DiskFaults {
         let faults = self.disks.entry(id).or_default();
         change(faults);
         let now = *faults;

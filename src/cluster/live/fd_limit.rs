@@ -1,7 +1,7 @@
 //! The limit for connections, from the process's limit for open files. A store that cannot open its next file fails, so
 //! clients must not use the last ones.
 //!
-//! Not here: open connections (`conn.rs`).
+//! Not here: open connections (`connection.rs`).
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -38,13 +38,13 @@ impl ConnectionLimit {
         (!is_secured || self.permits.available_permits() >= self.reserved).then_some(permit)
     }
 
-    /// Reserves up to `most` connections for others than clients, and a quarter of what is left at most. Returns how many.
-    pub fn lend(&self, most: usize) -> usize {
-        self.permits.forget_permits(most.min(self.permits.available_permits() / 4))
+    /// Reserves up to `max` connections for others than clients, and a quarter of what is left at most. Returns how many.
+    pub fn reserve_for_api(&self, max: usize) -> usize {
+        self.permits.forget_permits(max.min(self.permits.available_permits() / 4))
     }
 
     /// The warning about a refused connection; `None` if there was one recently.
-    pub fn warning(&self) -> Option<String> {
+    pub fn rejection_warning(&self) -> Option<String> {
         let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_some_and(|last| last.elapsed() < WARNING_INTERVAL) {
             return None;
@@ -59,7 +59,7 @@ impl ConnectionLimit {
 
 /// Raises the process's limit for open files as far as possible, as the JVM does. Returns how many of them may be
 /// connections.
-pub fn connection_limit() -> usize {
+pub fn raise_fd_limit() -> usize {
     let limit = getrlimit(Resource::Nofile);
     for most in [limit.maximum, Some(limit.maximum.map_or(OPEN_MAX, |most| most.min(OPEN_MAX)))] {
         if setrlimit(Resource::Nofile, Rlimit { current: most, ..limit }).is_ok() {
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn some_file_descriptors_are_always_reserved() {
         assert_eq!([10, 256, 1_024, u64::MAX].map(connections_for_files), [5, 128, 768, Semaphore::MAX_PERMITS]);
-        assert!(connection_limit() > 0);
+        assert!(raise_fd_limit() > 0);
     }
 
     #[test]
@@ -90,6 +90,6 @@ mod tests {
         let acquire_all = |is_secured| std::iter::from_fn(|| limit.acquire(is_secured)).collect::<Vec<_>>();
         let (secured, plain) = (acquire_all(true), acquire_all(false));
         assert_eq!((secured.len(), plain.len()), (70, 10));
-        assert!(limit.warning().is_some() && limit.warning().is_none());
+        assert!(limit.rejection_warning().is_some() && limit.rejection_warning().is_none());
     }
 }

@@ -12,20 +12,20 @@ pub const PERMIT_BYTES: usize = 1024;
 /// The bytes of requests that all connections of a broker may hold. Announced frames have a second budget of the same size, so a client that announces much and
 /// sends nothing does not delay others.
 #[derive(Debug, Clone)]
-pub struct MemoryBudget {
+pub struct RequestMemoryPool {
     units: Arc<Semaphore>,
     reservations: Arc<Semaphore>,
     total: u32,
 }
 
-impl MemoryBudget {
-    pub fn new(bytes: usize) -> MemoryBudget {
+impl RequestMemoryPool {
+    pub fn new(bytes: usize) -> RequestMemoryPool {
         let total = u32::try_from((bytes / PERMIT_BYTES).max(1)).unwrap_or(u32::MAX >> 3);
         let pool = || Arc::new(Semaphore::new(total as usize));
-        MemoryBudget { units: pool(), reservations: pool(), total }
+        RequestMemoryPool { units: pool(), reservations: pool(), total }
     }
 
-    /// Whether there is room for a request now.
+    /// Whether there is capacity for a request now.
     pub fn has_capacity(&self, bytes: usize) -> bool {
         self.units.available_permits() * PERMIT_BYTES >= bytes
     }
@@ -35,12 +35,12 @@ impl MemoryBudget {
         u32::try_from(bytes.div_ceil(PERMIT_BYTES)).unwrap_or(u32::MAX).clamp(1, self.total)
     }
 
-    /// Waits for room for a request.
+    /// Waits for capacity for a request.
     pub async fn acquire(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.units).acquire_many_owned(self.permits_for(bytes)).await.ok()
     }
 
-    /// Waits for room for a frame that was announced.
+    /// Waits for capacity for a frame that was announced.
     pub async fn reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.reservations).acquire_many_owned(self.permits_for(bytes)).await.ok()
     }
@@ -48,12 +48,12 @@ impl MemoryBudget {
 
 /// Holds reading back while a broker or its time is paused.
 #[derive(Debug, Default)]
-pub struct ReadGate {
+pub struct ReadPauseGate {
     is_closed: AtomicBool,
     opened: Notify,
 }
 
-impl ReadGate {
+impl ReadPauseGate {
     /// Opens or shuts it.
     pub fn set_closed(&self, is_closed: bool) {
         self.is_closed.store(is_closed, Ordering::SeqCst);

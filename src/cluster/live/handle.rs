@@ -6,15 +6,15 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::history::{ClusterEvent, ClusterEventKind, ExitReason, HostEvent};
+use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventSource, HostEvent};
 use crate::live::jwks;
-use crate::live::start_error::StartError;
-use crate::live::status::BrokerPhase;
+use crate::live::start_error::ClusterStartError;
+use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::Supervisor;
 use crate::options::ClusterOptions;
 use kafkarium_command::Command;
 use kafkarium_engine::observe::{EventKind, SnapshotScope};
-use kafkarium_net::config::RegistryConfig;
+use kafkarium_net::config::SchemaRegistryConfig;
 use kafkarium_observer::command_history::HistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_schemas::registry::SchemaRegistry;
@@ -26,7 +26,7 @@ use std::time::Duration;
 /// Why a cluster is not ready.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct NotReadyError {
+pub struct ClusterNotReadyError {
     /// Which broker has which problem.
     pub reason: String,
     /// Every broker that has not ended serves: waiting longer changes nothing.
@@ -41,15 +41,15 @@ pub struct LiveCluster {
     pub(super) inner: Arc<Supervisor>,
 }
 
-impl NotReadyError {
+impl ClusterNotReadyError {
     /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
     pub fn is_partial(&self) -> bool {
         self.is_final && self.any_serving
     }
 }
 
-/// Whether a fact shows that a start makes progress.
-fn is_progress(kind: &EventKind) -> bool {
+/// Whether an event shows that a start makes progress.
+fn is_startup_progress(kind: &EventKind) -> bool {
     matches!(
         kind,
         EventKind::Started { .. }
@@ -68,7 +68,7 @@ impl LiveCluster {
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
-    pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, StartError> {
+    pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         if let Some(text) = inner.options.open_plaintext_warning() {
@@ -95,7 +95,7 @@ impl LiveCluster {
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn use_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
+    pub fn use_schema_registry(&self, registry: SchemaRegistryConfig) -> Result<(), String> {
         self.inner.workload.set_schema_registry(registry)
     }
 
@@ -108,29 +108,32 @@ impl LiveCluster {
     ///
     /// # Errors
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
-    pub fn wait_ready(&self, limit: Duration) -> Result<(), NotReadyError> {
+    pub fn wait_ready(&self, limit: Duration) -> Result<(), ClusterNotReadyError> {
         let find_unready = || {
             let slots = self.inner.slots();
             let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
             unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
         };
-        let has_ended = |(_, phase, _): &(BrokerId, BrokerPhase, bool)| matches!(phase, BrokerPhase::Ended(_));
+        let has_ended =
+            |(_, phase, _): &(BrokerId, BrokerThreadPhase, bool)| matches!(phase, BrokerThreadPhase::Ended(_));
         self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
         let unready = find_unready();
         let is_final = unready.iter().all(has_ended);
         let any_serving = unready.len() < self.inner.slots().len();
-        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerPhase, bool)| match phase {
-            BrokerPhase::Ended(ExitReason::Crashed { message }) => format!("broker {id} crashed: {message}"),
-            BrokerPhase::Ended(_) => format!("broker {id} is down"),
-            BrokerPhase::Starting => format!("broker {id} still recovers its log"),
-            BrokerPhase::Running if *is_suspended => format!("broker {id} is suspended"),
-            BrokerPhase::Running => format!("broker {id} runs and is still fenced"),
+        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadPhase, bool)| match phase {
+            BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }) => {
+                format!("broker {id} crashed: {message}")
+            }
+            BrokerThreadPhase::Ended(_) => format!("broker {id} is down"),
+            BrokerThreadPhase::Starting => format!("broker {id} still recovers its log"),
+            BrokerThreadPhase::Running if *is_suspended => format!("broker {id} is suspended"),
+            BrokerThreadPhase::Running => format!("broker {id} runs and is still fenced"),
         };
         let reasons: Vec<String> = unready.iter().map(describe).collect();
         if reasons.is_empty() {
             Ok(())
         } else {
-            Err(NotReadyError { reason: reasons.join("; "), is_final, any_serving })
+            Err(ClusterNotReadyError { reason: reasons.join("; "), is_final, any_serving })
         }
     }
 
@@ -139,22 +142,25 @@ impl LiveCluster {
     pub fn is_progressing(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == BrokerPhase::Starting);
+        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
         recovers
-            || events.iter().any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_progress(kind)))
+            || events
+                .iter()
+                .any(|event| matches!(&event.kind, ClusterEventSource::Broker(kind) if is_startup_progress(kind)))
     }
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
     /// ended.
     pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
         let is_serving = || self.inner.slots().get(&id).is_some_and(|slot| slot.status.is_serving());
-        let has_ended =
-            || self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), BrokerPhase::Ended(_)));
+        let has_ended = || {
+            self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)))
+        };
         self.inner.wait_until(limit, || is_serving() || has_ended());
         is_serving()
     }
 
-    /// Facts after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
+    /// Events after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         self.inner.host.history.events_after(number)
     }
@@ -165,7 +171,7 @@ impl LiveCluster {
         self.inner.host.history.wait_for_change(last_seen, limit)
     }
 
-    /// Starts the demo workload: a stream of orders with keys, and a group of two readers. False if it runs already. A demo that is recorded from then on
+    /// Starts the demo workload: a stream of orders with keys, and a group of two readers. False if it runs already. A lesson that is recorded from then on
     /// begins with it, and `undo` does not end it.
     pub fn start_demo_load(&self) -> bool {
         let is_new = self.inner.workload.start_demo();
@@ -184,7 +190,7 @@ impl LiveCluster {
     pub fn topic_names(&self) -> BTreeMap<TopicId, String> {
         let ids: Vec<BrokerId> = self.inner.slots().keys().copied().collect();
         let none = SnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
-        let snapshots = self.inner.snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
+        let snapshots = self.inner.broker_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
     }

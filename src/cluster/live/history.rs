@@ -5,7 +5,7 @@
 //!
 //! Not here: the format of events.
 
-use kafkarium_engine::observe::{Event, EventKind};
+use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
 use kafkarium_protocol::ids::BrokerId;
@@ -14,12 +14,12 @@ use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How many facts are kept.
+/// How many events are kept.
 pub const EVENTS_MAX: usize = 20_000;
 
 /// How a broker ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ExitReason {
+pub enum BrokerExitReason {
     /// Cleanly.
     Stopped,
     /// As `kill -9`.
@@ -28,7 +28,7 @@ pub enum ExitReason {
     PowerLost,
     /// On its own.
     Crashed {
-        /// The failed assertion, or what the disk said.
+        /// The failed assertion, or the disk's error.
         message: String,
     },
 }
@@ -57,7 +57,7 @@ pub enum HostEvent {
     /// A broker begins its controlled shutdown.
     BrokerStopping { broker: BrokerId },
     /// A broker's process has ended.
-    BrokerEnded { broker: BrokerId, how: ExitReason },
+    BrokerEnded { broker: BrokerId, reason: BrokerExitReason },
     /// A broker is frozen.
     Suspended { broker: BrokerId },
     /// A suspended broker continues.
@@ -65,7 +65,7 @@ pub enum HostEvent {
     /// A broker's disk was replaced by an empty one.
     Wiped { broker: BrokerId },
     /// A fault begins. `text` is its command; a link's fault has the brokers at both ends.
-    FaultBegan { sort: FaultCategory, text: String, brokers: Vec<BrokerId> },
+    FaultBegan { category: FaultCategory, text: String, brokers: Vec<BrokerId> },
     /// A fault has ended.
     FaultEnded { text: String, broker: Option<BrokerId> },
     /// The machine was stalled; the brokers' time was paused meanwhile.
@@ -81,14 +81,14 @@ pub enum HostEvent {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum ClusterEventKind {
+pub enum ClusterEventSource {
     /// An event of a broker.
     Broker(EventKind),
     /// An event of the host.
     Host(HostEvent),
 }
 
-/// Something that has happened.
+/// An event of a broker or of the host, with its id, cause and time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ClusterEvent {
     /// Its place in the order, from 1.
@@ -99,11 +99,11 @@ pub struct ClusterEvent {
     pub cause: Option<EventId>,
     /// When, in cluster time.
     pub at: Instant,
-    pub kind: ClusterEventKind,
+    pub kind: ClusterEventSource,
 }
 
 impl NumberedEvent for ClusterEvent {
-    fn number(&self) -> u64 {
+    fn format_number(&self) -> u64 {
         self.number
     }
 }
@@ -111,7 +111,7 @@ impl NumberedEvent for ClusterEvent {
 #[derive(Debug, Default)]
 struct HistoryState {
     events: EventBuffer<ClusterEvent, EVENTS_MAX>,
-    /// Rises with every fact and every change that a caller may wait for.
+    /// Rises with every event and every change that a caller may wait for.
     version: u64,
 }
 
@@ -127,14 +127,14 @@ impl EventHistory {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event of a broker, unless it is progress. Returns whether it is a fact: then [`EventHistory::notify_waiters`] has to follow, once for many.
+    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then [`EventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
-    pub fn add_event(&self, event: Event) -> bool {
-        let is_fact = event.kind.is_state_change();
-        if is_fact {
-            self.add(event.id, event.cause, event.at, ClusterEventKind::Broker(event.kind));
+    pub fn add_event(&self, event: BrokerEvent) -> bool {
+        let is_stored = event.kind.is_state_change();
+        if is_stored {
+            self.add(event.id, event.cause, event.at, ClusterEventSource::Broker(event.kind));
         }
-        is_fact
+        is_stored
     }
 
     /// Wakes callers that wait for changes.
@@ -144,18 +144,18 @@ impl EventHistory {
 
     /// Adds an event of the host, with an id that the observer gave.
     pub fn add_host_event(&self, id: EventId, at: Instant, cause: Option<EventId>, event: HostEvent) {
-        self.add(id, cause, at, ClusterEventKind::Host(event));
+        self.add(id, cause, at, ClusterEventSource::Host(event));
         self.notify_waiters();
     }
 
-    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventKind) {
+    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventSource) {
         let mut buffer = self.lock();
         let number = buffer.events.last_number() + 1;
         buffer.events.push(ClusterEvent { number, id, cause, at, kind });
         buffer.version += 1;
     }
 
-    /// Reports a change that is no fact, but that a caller may wait for.
+    /// Reports a change that is no event, but that a caller may wait for.
     pub fn mark_changed(&self) {
         self.lock().version += 1;
         self.notify_waiters();
@@ -166,14 +166,14 @@ impl EventHistory {
         self.lock().version
     }
 
-    /// Waits until something has changed since `seen`, or for `limit`. Returns the new number.
-    pub fn wait_for_change(&self, seen: u64, limit: Duration) -> u64 {
+    /// Waits until something has changed since `last_version`, or for `limit`. Returns the new number.
+    pub fn wait_for_change(&self, last_version: u64, limit: Duration) -> u64 {
         let buffer = self.lock();
-        let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == seen);
+        let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == last_version);
         waited.unwrap_or_else(PoisonError::into_inner).0.version
     }
 
-    /// Facts after a number, oldest first, and whether some in between are no longer kept.
+    /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
         (buffer.events.after(number).cloned().collect(), buffer.events.missed_after(number) > 0)

@@ -9,15 +9,15 @@ use crate::live::ack_audit::AckAudit;
 use crate::live::clock::LiveClock;
 use crate::live::fd_limit::{self, ConnectionLimit};
 use crate::live::history::{EventHistory, HostEvent};
-use crate::live::jwks::Jwks;
-use crate::live::mailbox::{Mailbox, MailboxItem};
+use crate::live::jwks::JwksCache;
+use crate::live::mailbox::{BrokerMailbox, MailboxItem};
 use crate::live::observer_feed::LiveObserver;
 use crate::live::wire_capture::{WireRecorder, peer_key};
-use kafkarium_command::link_faults::{Delivery, DropRule, Link, LinkFaults, Links};
+use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable, LinkFaults, MessageDropRule};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::messages::MessageKey;
+use kafkarium_observer::messages::InFlightMessageKey;
 use kafkarium_observer::observation::Observer;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{EventId, PeerMessage};
@@ -26,36 +26,36 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 /// The state that all brokers of a live cluster share: the clock, the links, the event history and counters.
-pub struct BrokerHost {
+pub struct LiveHostState {
     /// Time.
     pub clock: LiveClock,
     /// What has happened.
     pub history: EventHistory,
-    watch: Mutex<LiveObserver>,
-    links: Mutex<(Links, Prng)>,
+    live_observer: Mutex<LiveObserver>,
+    links: Mutex<(LinkFaultTable, Prng)>,
     /// Whether a link may have a fault: only then are links checked.
     has_faults: AtomicBool,
-    peers: RwLock<Peers>,
+    peers: RwLock<PeerMailboxes>,
     next_id: AtomicU64,
     /// How many connections may be open.
     pub connection_limit: ConnectionLimit,
     /// The keys of the identity provider.
-    pub jwks: Arc<Jwks>,
+    pub jwks: Arc<JwksCache>,
     /// Records messages while they are in view.
     pub wire: WireRecorder,
-    /// What was acknowledged to producers, while receipts are on.
+    /// What was acknowledged to producers, while the audit is enabled.
     pub ack_audit: AckAudit,
 }
 
 /// The brokers that can be reached.
 #[derive(Default)]
-struct Peers {
-    running: BTreeMap<BrokerId, Arc<Mailbox>>,
+struct PeerMailboxes {
+    running: BTreeMap<BrokerId, Arc<BrokerMailbox>>,
     /// Their machines are off: no operating system there refuses a connection.
     without_power: BTreeSet<BrokerId>,
 }
 
-impl BrokerHost {
+impl LiveHostState {
     /// Emits warnings from another thread, without keeping the host alive.
     pub fn warning_sink(self: &Arc<Self>) -> impl Fn(String) + Send + use<> {
         let host = Arc::downgrade(self);
@@ -67,28 +67,28 @@ impl BrokerHost {
     }
 
     /// A host without brokers.
-    pub fn new(rng: Prng, observer: Observer) -> BrokerHost {
-        BrokerHost {
+    pub fn new(rng: Prng, observer: Observer) -> LiveHostState {
+        LiveHostState {
             clock: LiveClock::default(),
             history: EventHistory::default(),
-            watch: Mutex::new(LiveObserver::new(observer)),
-            links: Mutex::new((Links::default(), rng)),
+            live_observer: Mutex::new(LiveObserver::new(observer)),
+            links: Mutex::new((LinkFaultTable::default(), rng)),
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
-            connection_limit: ConnectionLimit::new(fd_limit::connection_limit()),
+            connection_limit: ConnectionLimit::new(fd_limit::raise_fd_limit()),
             jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: AckAudit::default(),
         }
     }
 
-    /// A number that is given once.
+    /// Returns a new unique number.
     pub fn next_unique_id(&self) -> u64 {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A token that is given once; those of one connection rise.
+    /// Returns a new request token; the tokens of one connection increase.
     pub fn next_token(&self) -> RequestToken {
         RequestToken(self.next_unique_id())
     }
@@ -100,26 +100,26 @@ impl BrokerHost {
 
     /// Reports an event of the host, with its cause.
     pub fn emit_with_cause(&self, event: HostEvent, cause: Option<EventId>) -> EventId {
-        let mut watch = self.watch();
-        watch.catch_up(&self.clock, &self.history, None);
-        let id = watch.on_host_event(&event, cause);
+        let mut observer = self.live_observer();
+        observer.catch_up(&self.clock, &self.history, None);
+        let id = observer.on_host_event(&event, cause);
         self.history.add_host_event(id, self.clock.now(), cause, event);
         id
     }
 
     /// The observer and its state, to read or to update.
-    pub fn watch(&self) -> MutexGuard<'_, LiveObserver> {
-        self.watch.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn live_observer(&self) -> MutexGuard<'_, LiveObserver> {
+        self.live_observer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a broker that starts.
-    pub fn add_broker(&self, broker: BrokerId, mailbox: Arc<Mailbox>) {
+    pub fn add_broker(&self, broker: BrokerId, mailbox: Arc<BrokerMailbox>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         peers.without_power.remove(&broker);
         peers.running.insert(broker, mailbox);
     }
 
-    /// Removes a broker that has ended. With a reset the others notice at once, and its messages under way are lost.
+    /// Removes a broker that has ended. With a reset the others notice at once, and its messages in flight are lost.
     pub fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<EventId>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if peers.running.remove(&broker).is_none() {
@@ -128,9 +128,9 @@ impl BrokerHost {
         if !with_reset {
             peers.without_power.insert(broker);
         }
-        let others: Vec<Arc<Mailbox>> = peers.running.values().cloned().collect();
+        let others: Vec<Arc<BrokerMailbox>> = peers.running.values().cloned().collect();
         drop(peers);
-        self.links().0.reset(broker);
+        self.links().0.reset_broker(broker);
         for other in others {
             other.drop_delayed_from(broker);
             if with_reset {
@@ -139,22 +139,22 @@ impl BrokerHost {
         }
     }
 
-    fn mailbox(&self, broker: BrokerId) -> Option<Arc<Mailbox>> {
+    fn mailbox(&self, broker: BrokerId) -> Option<Arc<BrokerMailbox>> {
         self.peers().running.get(&broker).cloned()
     }
 
-    fn peers(&self) -> RwLockReadGuard<'_, Peers> {
+    fn peers(&self) -> RwLockReadGuard<'_, PeerMailboxes> {
         self.peers.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn links(&self) -> MutexGuard<'_, (Links, Prng)> {
+    fn links(&self) -> MutexGuard<'_, (LinkFaultTable, Prng)> {
         self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A broker sends a message to another.
     pub fn send(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.wire.is_enabled().then(|| {
-            self.wire.peer_sent(self.clock.now(), from, to, &message);
+            self.wire.record_peer_sent(self.clock.now(), from, to, &message);
             peer_key(from, to, &message)
         });
         let Some(mailbox) = self.mailbox(to) else {
@@ -171,13 +171,13 @@ impl BrokerHost {
             self.has_faults.store(false, Ordering::Release);
         }
         // Under the lock, so that two messages of a link keep their order.
-        match links.send((from, to), message, now, rng) {
-            Delivery::Now(message) => mailbox.push_peer(from, message, &self.clock),
-            Delivery::At(at, message) | Delivery::Overtaken(at, message) => {
+        match links.decide_delivery((from, to), message, now, rng) {
+            LinkDelivery::Now(message) => mailbox.push_peer(from, message, &self.clock),
+            LinkDelivery::At(at, message) | LinkDelivery::Overtaken(at, message) => {
                 mailbox.push_at(at, MailboxItem::Peer { from, message })
             }
-            Delivery::Held => key.into_iter().for_each(|key| self.wire.peer_held(now, from, key)),
-            Delivery::Lost => self.record_loss(key, from, "lost on the link"),
+            LinkDelivery::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
+            LinkDelivery::Lost => self.record_loss(key, from, "lost on the link"),
         }
     }
 
@@ -196,9 +196,9 @@ impl BrokerHost {
         }
     }
 
-    fn record_loss(&self, key: Option<MessageKey>, from: BrokerId, reason: &'static str) {
+    fn record_loss(&self, key: Option<InFlightMessageKey>, from: BrokerId, reason: &'static str) {
         if let Some(key) = key {
-            self.wire.peer_lost(self.clock.now(), from, key, reason);
+            self.wire.record_peer_lost(self.clock.now(), from, key, reason);
         }
     }
 
@@ -224,12 +224,12 @@ impl BrokerHost {
     }
 
     /// Drops the next messages of a kind.
-    pub fn drop_next(&self, drops: DropRule) {
+    pub fn drop_next(&self, drops: MessageDropRule) {
         self.links().0.drop_next(drops);
         self.has_faults.store(true, Ordering::Release);
     }
 
-    /// Ends the effect of [`BrokerHost::drop_next`].
+    /// Ends the effect of [`LiveHostState::drop_next`].
     pub fn clear_drops(&self) {
         self.links().0.clear_drops();
     }
@@ -241,7 +241,7 @@ impl BrokerHost {
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
-    pub fn client_arrival(&self, link: Link, bytes: usize) -> Instant {
+    pub fn client_arrival_time(&self, link: Link, bytes: usize) -> Instant {
         let now = self.clock.now();
         let mut guard = self.links();
         let (links, rng) = &mut *guard;
@@ -251,7 +251,7 @@ impl BrokerHost {
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
     pub fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
         let peers = self.peers();
-        let received = |(to, mailbox): (&BrokerId, &Arc<Mailbox>)| (*to, mailbox.received());
+        let received = |(to, mailbox): (&BrokerId, &Arc<BrokerMailbox>)| (*to, mailbox.received_traffic());
         let received: Vec<_> = peers.running.iter().map(received).collect();
         drop(peers);
         received
@@ -260,7 +260,7 @@ impl BrokerHost {
             .collect()
     }
 
-    pub fn with_links<R>(&self, inspect: impl FnOnce(&Links) -> R) -> R {
+    pub fn with_links<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
         inspect(&self.links().0)
     }
 
@@ -278,34 +278,34 @@ mod tests {
     use super::*;
     use kafkarium_engine::config::{ClusterConfig, Timing};
     use kafkarium_observer::observation::ObserverConfig;
-    use kafkarium_observer::view::Capabilities;
-    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerBody, PeerRequest};
+    use kafkarium_observer::view::HostCapabilities;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerMessageBody, PeerRequest};
 
-    impl BrokerHost {
+    impl LiveHostState {
         /// Without brokers and faults.
-        pub(in crate::live) fn for_tests() -> BrokerHost {
+        pub(in crate::live) fn for_tests() -> LiveHostState {
             let setup = ObserverConfig {
                 name: "local".to_owned(),
                 bootstrap_servers: String::new(),
-                can: Capabilities::default(),
+                can: HostCapabilities::default(),
                 quit_loses: None,
                 utc_offset_s: 0,
                 cluster: ClusterConfig::preset(Timing::Lab, "a cluster", 1),
                 brokers: Vec::new(),
             };
-            BrokerHost::new(Prng::new(1), Observer::new(setup))
+            LiveHostState::new(Prng::new(1), Observer::new(setup))
         }
     }
 
     #[test]
     fn a_dead_broker_causes_link_down_unless_its_machine_is_off_or_cut_off() {
         let (one, two) = (BrokerId(1), BrokerId(2));
-        let host = BrokerHost::for_tests();
-        let (sender, receiver) = (Arc::new(Mailbox::default()), Arc::new(Mailbox::default()));
+        let host = LiveHostState::for_tests();
+        let (sender, receiver) = (Arc::new(BrokerMailbox::default()), Arc::new(BrokerMailbox::default()));
         host.add_broker(one, Arc::clone(&sender));
         let gets_link_down = || {
             let body = BeginQuorumEpochRequest { epoch: 1, leader: one };
-            let body = PeerBody::Request(PeerRequest::BeginQuorumEpoch(body));
+            let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body));
             host.send(one, two, PeerMessage { correlation_id: 1, cause: None, body });
             let mut items = Vec::new();
             sender.receive(&mut items, Some(Instant::ZERO), &host.clock);

@@ -6,7 +6,7 @@
 //!
 //! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
-use crate::live::start_error::StartError;
+use crate::live::start_error::ClusterStartError;
 use crate::security::jwks;
 use kafkarium_engine::access::failure::LoginError;
 use kafkarium_engine::access::jwt::JwtValidator;
@@ -23,14 +23,14 @@ const REFRESH_MS: u64 = 3_600_000;
 
 /// The latest keys, for all brokers of a cluster.
 #[derive(Default)]
-pub struct Jwks {
+pub struct JwksCache {
     /// `None` until the first refresh: the brokers have the keys of the start.
     latest: Mutex<Option<Arc<JwtValidator>>>,
     /// Wakes the thread that fetches. The thread ends when this is dropped.
     refresh: OnceLock<SyncSender<()>>,
 }
 
-impl Jwks {
+impl JwksCache {
     /// The keys of the last refresh.
     pub fn latest(&self) -> Option<Arc<JwtValidator>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -49,8 +49,8 @@ impl Jwks {
 ///
 /// # Errors
 /// If they cannot be read, or none is supported.
-pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, StartError> {
-    let refused = |reason| StartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
+pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
+    let refused = |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
     let keys = jwks::load_keys(config).map_err(refused)?;
     if keys.as_ref().is_some_and(JwtValidator::is_empty) {
         return Err(refused("the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned()));
@@ -63,7 +63,7 @@ pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, StartEr
 /// # Errors
 /// If the operating system gives no thread.
 pub fn start_refresh(
-    keys: &Arc<Jwks>,
+    keys: &Arc<JwksCache>,
     config: &ClusterConfig,
     warn: impl Fn(String) + Send + 'static,
 ) -> io::Result<()> {

@@ -5,10 +5,10 @@
 //! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until `elect preferred` or the next
 //! check.
 
-use crate::execute::Host;
+use crate::execute::ClusterHost;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{ClusterEventKind, HostEvent};
-use crate::live::mailbox::ControlMessage;
+use crate::live::history::{ClusterEventSource, HostEvent};
+use crate::live::mailbox::BrokerControl;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
 use kafkarium_engine::broker::Broker;
@@ -59,7 +59,7 @@ impl LiveCluster {
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
         mailbox
-            .send_control(ControlMessage::Inspect(Box::new(respond)))
+            .send_control(BrokerControl::Inspect(Box::new(respond)))
             .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
     }
 
@@ -71,7 +71,7 @@ impl LiveCluster {
         let waiting = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
                 && Instant::now() < until
-                && !cluster.has_lost_broker(&mut last_seen)
+                && !cluster.has_broker_ended(&mut last_seen)
                 && !cluster.try_restore_leaders()
             {
                 drop(cluster);
@@ -83,10 +83,10 @@ impl LiveCluster {
     }
 
     /// Whether a broker has ended since the event `last_seen`, which is updated.
-    fn has_lost_broker(&self, last_seen: &mut u64) -> bool {
+    fn has_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
+        events.iter().any(|event| matches!(event.kind, ClusterEventSource::Host(HostEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.
@@ -102,7 +102,7 @@ impl LiveCluster {
 
     fn try_restore_leaders(&self) -> bool {
         let imbalanced =
-            self.query_metadata(|image| is_fully_in_sync(image).then(|| without_preferred_leader(image))).flatten();
+            self.query_metadata(|image| is_fully_in_sync(image).then(|| imbalanced_partitions(image))).flatten();
         imbalanced.is_some_and(|partitions| !self.inner.host.clock.is_paused() && self.elect_preferred(&partitions))
     }
 }
@@ -117,7 +117,7 @@ fn is_fully_in_sync(image: &MetadataImage) -> bool {
 }
 
 /// The partitions without their preferred leader.
-fn without_preferred_leader(image: &MetadataImage) -> Vec<PartitionArg> {
+fn imbalanced_partitions(image: &MetadataImage) -> Vec<PartitionArg> {
     let others = image.partitions().filter(|(_, _, state)| state.leader != state.replicas.first().copied());
     others.map(|(id, topic, _)| PartitionArg { topic: topic.name.clone(), partition: id.partition }).collect()
 }

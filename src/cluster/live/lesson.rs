@@ -7,7 +7,7 @@
 use super::LiveCluster;
 use crate::player::{LessonHost, LessonProgress};
 use kafkarium_command::predicate::PredicateResult;
-use kafkarium_command::{Command, Predicate, Reply};
+use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -15,19 +15,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A live cluster as the host of a lesson.
-pub struct LiveHost {
+pub struct LiveLessonHost {
     cluster: LiveCluster,
     started_at: Instant,
 }
 
-impl LiveHost {
+impl LiveLessonHost {
     /// A cluster that runs and is ready.
-    pub fn new(cluster: LiveCluster) -> LiveHost {
-        LiveHost { cluster, started_at: Instant::now() }
+    pub fn new(cluster: LiveCluster) -> LiveLessonHost {
+        LiveLessonHost { cluster, started_at: Instant::now() }
     }
 }
 
-impl LessonHost for LiveHost {
+impl LessonHost for LiveLessonHost {
     fn execute(&mut self, command: Command) -> Reply {
         self.cluster.execute(command)
     }
@@ -40,8 +40,8 @@ impl LessonHost for LiveHost {
         self.started_at.elapsed()
     }
 
-    fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        let reply = self.cluster.execute(Command::Expect { predicate: claim.clone() });
+    fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        let reply = self.cluster.execute(Command::Expect { predicate: predicate.clone() });
         match reply {
             Reply::Done { text, .. } => {
                 PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
@@ -53,7 +53,7 @@ impl LessonHost for LiveHost {
 
 /// The lesson's latest view, and whether it changed since it was last read.
 #[derive(Debug)]
-struct SharedView {
+struct SharedLessonView {
     view: LessonView,
     is_new: bool,
 }
@@ -62,7 +62,7 @@ struct SharedView {
 #[derive(Debug)]
 pub struct LiveLesson {
     actions: Sender<LessonAction>,
-    shared_view: Arc<Mutex<SharedView>>,
+    shared_view: Arc<Mutex<SharedLessonView>>,
 }
 
 impl LiveLesson {
@@ -72,12 +72,12 @@ impl LiveLesson {
     /// If the operating system gives no thread.
     pub fn open(lesson: Arc<Lesson>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
         let progress = LessonProgress::new(lesson);
-        let shared_view = Arc::new(Mutex::new(SharedView { view: progress.view(), is_new: true }));
+        let shared_view = Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
         let (actions, receiver) = channel();
         let thread_view = Arc::clone(&shared_view);
         std::thread::Builder::new()
             .name("lesson".to_owned())
-            .spawn(move || run_lesson(progress, &mut LiveHost::new(cluster), &receiver, &thread_view))?;
+            .spawn(move || run_lesson(progress, &mut LiveLessonHost::new(cluster), &receiver, &thread_view))?;
         Ok(LiveLesson { actions, shared_view })
     }
 
@@ -102,13 +102,13 @@ impl LiveLesson {
 /// Plays a lesson until its handle is dropped.
 fn run_lesson(
     mut progress: LessonProgress,
-    host: &mut LiveHost,
+    host: &mut LiveLessonHost,
     actions: &Receiver<LessonAction>,
-    shared_view: &Mutex<SharedView>,
+    shared_view: &Mutex<SharedLessonView>,
 ) {
     let show = |progress: &LessonProgress| {
         *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
-            SharedView { view: progress.view(), is_new: true };
+            SharedLessonView { view: progress.view(), is_new: true };
     };
     if progress.show_text(host) {
         advance(&mut progress, host, &show);
@@ -116,8 +116,8 @@ fn run_lesson(
     show(&progress);
     while let Ok(action) = actions.recv() {
         match (action, progress.state()) {
-            (LessonAction::Choose(choice), _) => progress.choose(choice),
-            (LessonAction::Next, LessonState::Asking) => progress.reveal(),
+            (LessonAction::Choose(choice), _) => progress.choose_answer(choice),
+            (LessonAction::Next, LessonState::Asking) => progress.reveal_answer(),
             (LessonAction::Next, LessonState::Waiting) => {
                 progress.mark_read();
                 advance(&mut progress, host, &show);
@@ -131,7 +131,7 @@ fn run_lesson(
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn advance(progress: &mut LessonProgress, host: &mut LiveHost, show: &impl Fn(&LessonProgress)) {
+fn advance(progress: &mut LessonProgress, host: &mut LiveLessonHost, show: &impl Fn(&LessonProgress)) {
     loop {
         while progress.begin_line().is_some() {
             show(progress);

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use kafka_protocol::messages::SaslAuthenticateRequest;
-use kafkarium_engine::access::random::RandomKey;
+use kafkarium_engine::access::random::SecureRandomKey;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{DecodeError, EncodedFrame, Request, RequestHeader, Response, decode_request};
 use ring::rand::{SystemRandom, generate};
@@ -20,22 +20,22 @@ pub const TIMEOUT: Duration = Duration::from_secs(10);
 const CHECKS: u32 = 20;
 
 /// A new key for the nonces and the ids of delegation tokens.
-pub fn random_key() -> RandomKey {
-    RandomKey(generate(&SystemRandom::new()).expect("the system has randomness").expose())
+pub fn random_key() -> SecureRandomKey {
+    SecureRandomKey(generate(&SystemRandom::new()).expect("the system has randomness").expose())
 }
 
 /// The SASL login of a connection.
 #[derive(Debug)]
-pub struct LoginState {
+pub struct SaslLoginState {
     is_pending: AtomicBool,
     /// The client has sent SaslHandshake version 0, so its SASL messages have no Kafka header.
     is_raw: AtomicBool,
 }
 
-impl LoginState {
+impl SaslLoginState {
     /// The state of a new connection; `is_required`: its listener has SASL.
-    pub fn new(is_required: bool) -> LoginState {
-        LoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
+    pub fn new(is_required: bool) -> SaslLoginState {
+        SaslLoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
     }
 
     /// Whether the client still has to log in.
@@ -43,7 +43,7 @@ impl LoginState {
         self.is_pending.load(Ordering::Acquire)
     }
 
-    /// Notes that the broker has accepted the login. Call it before the last response is sent.
+    /// Marks the login as accepted by the broker. Call it before the last response is sent.
     pub fn complete(&self) {
         self.is_raw.store(false, Ordering::Release);
         self.is_pending.store(false, Ordering::Release);
@@ -81,7 +81,7 @@ pub fn raw_response(response: &Response) -> Option<EncodedFrame> {
 
 /// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once
 /// `pending_step` is `None`. Time does not count while the broker or its link `is_delayed`.
-pub async fn timed_out(
+pub async fn wait_login_timeout(
     timeout: Duration,
     pending_step: impl Fn() -> Option<&'static str>,
     is_delayed: impl Fn() -> bool,
@@ -106,7 +106,7 @@ mod tests {
     async fn the_timeout_does_not_count_delays_of_the_broker() {
         let checks = Cell::new(0);
         let is_delayed = || checks.replace(checks.get() + 1) < 5;
-        assert_eq!(timed_out(Duration::ZERO, || Some("login"), is_delayed).await, "login");
+        assert_eq!(wait_login_timeout(Duration::ZERO, || Some("login"), is_delayed).await, "login");
         assert_eq!(checks.get(), CHECKS + 5);
     }
 }

@@ -3,21 +3,21 @@
 //! Invariants: snapshots and stops use a channel of their own, which is checked between steps, also while the cluster
 //! is paused. Heartbeats and completed writes overtake other inputs, so a busy broker is not fenced, and does not fence
 //! others. Messages that a faulty link delays arrive in the order of their times. The thread is woken only if it
-//! sleeps. `conn.rs` limits the requests of clients, and the protocol limits the messages between brokers.
+//! sleeps. `connection.rs` limits the requests of clients, and the protocol limits the messages between brokers.
 //!
 //! Not here: the processing of inputs.
 
 use crate::live::clock::LiveClock;
-use crate::live::conn::Connection;
+use crate::live::connection::ClientConnection;
 use kafkarium_command::link_faults::estimated_size;
-use kafkarium_engine::access::ConnectionInfo;
+use kafkarium_engine::access::SecuredConnection;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{EventId, PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{EventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use kafkarium_storage::{BrokerStore, StoreEvent};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -29,16 +29,16 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 pub enum MailboxItem {
     /// A client's request.
     Request {
-        /// Where the answer goes.
-        connection: Arc<Connection>,
+        /// The connection for the response.
+        connection: Arc<ClientConnection>,
         token: RequestToken,
         header: RequestHeader,
         request: Request,
     },
     /// A client has connected to a listener that announces its clients.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<ConnectionInfo> },
+    ConnectionOpened { connection: ConnectionId, arrival: Arc<SecuredConnection> },
     /// A client is gone.
-    ConnectionClosed(Arc<Connection>),
+    ConnectionClosed(Arc<ClientConnection>),
     /// A message of another broker.
     Peer { from: BrokerId, message: PeerMessage },
     /// A peer's process has ended.
@@ -57,7 +57,7 @@ pub enum MailboxItem {
 }
 
 /// Inputs that bypass the queue.
-pub enum ControlMessage {
+pub enum BrokerControl {
     /// Send the broker's state.
     Snapshot {
         scope: SnapshotScope,
@@ -65,17 +65,17 @@ pub enum ControlMessage {
         reply: Sender<BrokerSnapshot>,
     },
     /// Run a function on the broker and its store. The broker waits until it returns.
-    Inspect(InspectFn),
+    Inspect(InspectBrokerFn),
     /// End now.
-    Exit(ExitMode),
+    Exit(BrokerExitMode),
 }
 
 /// A function that runs on a broker's thread to read the broker and its store.
-pub type InspectFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
+pub type InspectBrokerFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
 
 /// How the host ends a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExitMode {
+pub enum BrokerExitMode {
     /// As `kill -9`.
     Kill,
     /// As the loss of its machine's power.
@@ -84,29 +84,29 @@ pub enum ExitMode {
     Close,
 }
 
-struct DelayedItem {
+struct DelayedMailboxItem {
     at: Instant,
     /// Keeps the order of messages of one moment.
     number: u64,
     item: MailboxItem,
 }
 
-impl PartialEq for DelayedItem {
-    fn eq(&self, other: &DelayedItem) -> bool {
+impl PartialEq for DelayedMailboxItem {
+    fn eq(&self, other: &DelayedMailboxItem) -> bool {
         (self.at, self.number) == (other.at, other.number)
     }
 }
 
-impl Eq for DelayedItem {}
+impl Eq for DelayedMailboxItem {}
 
-impl PartialOrd for DelayedItem {
-    fn partial_cmp(&self, other: &DelayedItem) -> Option<std::cmp::Ordering> {
+impl PartialOrd for DelayedMailboxItem {
+    fn partial_cmp(&self, other: &DelayedMailboxItem) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for DelayedItem {
-    fn cmp(&self, other: &DelayedItem) -> std::cmp::Ordering {
+impl Ord for DelayedMailboxItem {
+    fn cmp(&self, other: &DelayedMailboxItem) -> std::cmp::Ordering {
         (self.at, self.number).cmp(&(other.at, other.number))
     }
 }
@@ -114,7 +114,7 @@ impl Ord for DelayedItem {
 /// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
 /// their order.
 fn is_urgent(item: &MailboxItem) -> bool {
-    use PeerBody::{Request, Response};
+    use PeerMessageBody::{Request, Response};
     use PeerRequest;
     use PeerResponse;
     match item {
@@ -143,11 +143,11 @@ fn is_urgent(item: &MailboxItem) -> bool {
 struct MailboxState {
     items: Vec<MailboxItem>,
     urgent: Vec<MailboxItem>,
-    delayed: BinaryHeap<Reverse<DelayedItem>>,
-    numbers: u64,
+    delayed: BinaryHeap<Reverse<DelayedMailboxItem>>,
+    last_number: u64,
     /// Messages and bytes that came from each peer.
     received: BTreeMap<BrokerId, (u64, u64)>,
-    controls: Vec<ControlMessage>,
+    controls: Vec<BrokerControl>,
     is_asleep: bool,
     is_suspended: bool,
     /// Its broker has ended: nothing is kept any more.
@@ -171,14 +171,14 @@ impl MailboxState {
 
 /// A broker's mailbox.
 #[derive(Default)]
-pub struct Mailbox {
+pub struct BrokerMailbox {
     inner: Mutex<MailboxState>,
     wake: Condvar,
     has_control: AtomicBool,
     has_urgent: AtomicBool,
 }
 
-impl Mailbox {
+impl BrokerMailbox {
     fn lock(&self) -> MutexGuard<'_, MailboxState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -237,7 +237,7 @@ impl Mailbox {
     }
 
     /// Messages and bytes that came from each peer so far.
-    pub fn received(&self) -> BTreeMap<BrokerId, (u64, u64)> {
+    pub fn received_traffic(&self) -> BTreeMap<BrokerId, (u64, u64)> {
         self.lock().received.clone()
     }
 
@@ -245,18 +245,18 @@ impl Mailbox {
     pub fn push_at(&self, at: Instant, item: MailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
-            inner.numbers += 1;
-            let number = inner.numbers;
+            inner.last_number += 1;
+            let number = inner.last_number;
             if let MailboxItem::Peer { from, message } = &item {
                 inner.count_received(*from, message);
             }
-            inner.delayed.push(Reverse(DelayedItem { at, number, item }));
+            inner.delayed.push(Reverse(DelayedMailboxItem { at, number, item }));
             self.notify(inner);
         }
     }
 
     /// Sends a control to the thread at once. False if the thread has ended.
-    pub fn send_control(&self, control: ControlMessage) -> bool {
+    pub fn send_control(&self, control: BrokerControl) -> bool {
         let mut inner = self.lock();
         if inner.is_closed {
             return false;
@@ -288,7 +288,7 @@ impl Mailbox {
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_controls(&self) -> Vec<ControlMessage> {
+    pub fn take_controls(&self) -> Vec<BrokerControl> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -310,7 +310,7 @@ impl Mailbox {
         std::mem::take(&mut inner.urgent)
     }
 
-    /// Whether something has arrived since the last [`Mailbox::receive`].
+    /// Whether something has arrived since the last [`BrokerMailbox::receive`].
     pub fn has_items(&self) -> bool {
         let inner = self.lock();
         !inner.items.is_empty() || !inner.urgent.is_empty()
@@ -371,14 +371,18 @@ mod tests {
 
     fn message(n: u64) -> PeerMessage {
         let body = AllocateProducerIdsRequest { broker: BrokerId(2), broker_epoch: 1 };
-        PeerMessage { correlation_id: n, cause: None, body: PeerBody::Request(PeerRequest::AllocateProducerIds(body)) }
+        PeerMessage {
+            correlation_id: n,
+            cause: None,
+            body: PeerMessageBody::Request(PeerRequest::AllocateProducerIds(body)),
+        }
     }
 
     fn peer(n: u64) -> MailboxItem {
         MailboxItem::Peer { from: BrokerId(2), message: message(n) }
     }
 
-    fn taken(mailbox: &Mailbox, clock: &LiveClock) -> Vec<u64> {
+    fn taken(mailbox: &BrokerMailbox, clock: &LiveClock) -> Vec<u64> {
         let mut items = Vec::new();
         mailbox.receive(&mut items, None, clock);
         let number = |item: &MailboxItem| match item {
@@ -390,7 +394,7 @@ mod tests {
 
     #[test]
     fn delayed_messages_that_are_due_come_first() {
-        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         let soon = clock.now();
         mailbox.push_at(soon, peer(1));
         mailbox.push_at(soon, peer(2));
@@ -402,10 +406,12 @@ mod tests {
 
     #[test]
     fn urgent_messages_overtake_the_rest() {
-        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
-        let urgent =
-            |n| PeerMessage { body: PeerBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())), ..message(n) };
+        let urgent = |n| PeerMessage {
+            body: PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())),
+            ..message(n)
+        };
         mailbox.push_peer(BrokerId(2), message(1), &clock);
         mailbox.push_peer(BrokerId(2), urgent(2), &clock);
         assert_eq!(taken(&mailbox, &clock), [2, 1]);
@@ -418,10 +424,10 @@ mod tests {
 
     #[test]
     fn a_suspended_mailbox_delivers_only_controls() {
-        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         mailbox.set_suspended(true);
         mailbox.push_peer(BrokerId(2), message(1), &clock);
-        assert!(mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
+        assert!(mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Kill)));
         let mut items = Vec::new();
         mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
         assert!(items.is_empty());
@@ -429,6 +435,6 @@ mod tests {
         mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();
-        assert!(!mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
+        assert!(!mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Kill)));
     }
 }

@@ -1,6 +1,6 @@
 //! The live host: real brokers on real sockets in one process, with a thread for each broker.
 //!
-//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs one, `conn.rs` handles a client's connection,
+//! [`LiveCluster`] is the handle. `supervisor.rs` starts and ends brokers, `broker_thread.rs` runs one, `connection.rs` handles a client's connection,
 //! and `mailbox.rs` queues its requests for the broker.
 //!
 //! Invariants: a broker, client or console affects the others only through Kafka's protocol; no call of the handle waits for a broker longer than
@@ -17,8 +17,8 @@ mod broker_thread;
 mod client_link;
 mod client_processes;
 mod clock;
-mod conn;
-mod conn_tasks;
+mod connection;
+mod connection_tasks;
 pub mod events;
 mod execute;
 mod extra_listener;
@@ -40,7 +40,7 @@ mod quotas;
 mod request_metrics;
 mod roster;
 mod security;
-mod service;
+mod socket_server;
 mod start_error;
 mod status;
 mod supervisor;
@@ -48,10 +48,10 @@ mod tls;
 mod wire_capture;
 
 pub use backend::LiveBackend;
-pub use handle::{LiveCluster, NotReadyError};
-pub use history::{ClusterEvent, ClusterEventKind, ExitReason, FaultCategory, HostEvent};
-pub use lesson::{LiveHost, LiveLesson};
+pub use handle::{ClusterNotReadyError, LiveCluster};
+pub use history::{BrokerExitReason, ClusterEvent, ClusterEventSource, FaultCategory, HostEvent};
+pub use lesson::{LiveLesson, LiveLessonHost};
 pub use security::HttpsConfig;
-pub use start_error::StartError;
-pub use status::BrokerPhase;
+pub use start_error::ClusterStartError;
+pub use status::BrokerThreadPhase;
 pub use supervisor::Supervisor;

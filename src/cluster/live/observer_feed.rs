@@ -5,21 +5,23 @@
 //!
 //! Not here: the resulting view (`observation`).
 
-use crate::live::client_processes::ClientProcesses;
+use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::LiveClock;
-use crate::live::history::{ClusterEvent, ClusterEventKind, EventHistory, ExitReason, FaultCategory, HostEvent};
-use crate::live::status::BrokerPhase;
+use crate::live::history::{
+    BrokerExitReason, ClusterEvent, ClusterEventSource, EventHistory, FaultCategory, HostEvent,
+};
+use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::Supervisor;
 use crate::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::LogInfo;
-use kafkarium_engine::observe::{Event, EventKind as BrokerEventKind, SnapshotScope};
-use kafkarium_observer::client_counters::ConnectionReport;
+use kafkarium_engine::io::StoreLogSummary;
+use kafkarium_engine::observe::{BrokerEvent, EventKind as BrokerEventKind, SnapshotScope};
+use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::Recorder;
-use kafkarium_observer::observation::{ClockReading, DiskUsage, HostNote, Observer, active_faults};
-use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, EventKind, ViewRequest};
+use kafkarium_observer::observation::recorder::StateRecorder;
+use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
+use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, TimelineEventKind, ViewRequest};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::EventId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,16 +33,16 @@ pub struct LiveObserver {
     /// Builds every view.
     pub observer: Observer,
     /// Its earlier states, once recording has begun.
-    recorder: Option<Recorder>,
+    recorder: Option<StateRecorder>,
     last_event: u64,
     /// Active faults, by their text.
     active_faults: BTreeMap<String, EventId>,
     /// The logs of dead brokers that were reported, and the end of the metadata then.
-    reported_dead_logs: Vec<(Arc<[LogInfo]>, i64)>,
+    reported_dead_logs: Vec<(Arc<[StoreLogSummary]>, i64)>,
 }
 
 impl LiveObserver {
-    /// A watch without events.
+    /// An observer without events.
     pub fn new(observer: Observer) -> LiveObserver {
         LiveObserver {
             observer,
@@ -69,19 +71,19 @@ impl LiveObserver {
             _ => None,
         };
         past.unwrap_or_else(|| {
-            let recorded = recorder.as_mut().and_then(Recorder::range_until_now);
+            let recorded = recorder.as_mut().and_then(StateRecorder::range_until_now);
             ClusterView { recorded, ..observer.view(request) }
         })
     }
 
-    /// Reports the time and all new facts of brokers to the observer. `newest` is the newest known metadata: facts about a topic without a name wait for it.
+    /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
     pub fn catch_up(&mut self, clock: &LiveClock, history: &EventHistory, newest: Option<&Arc<MetadataImage>>) {
         let mode = if clock.is_paused() {
             ClockMode::Paused { stale_ms: None }
         } else {
             ClockMode::Live { speed_permille: clock.speed_permille() }
         };
-        let moment = ClockReading { at_ms: clock.now().as_millis(), wall_ms: clock.wall(0).0, clock: mode };
+        let moment = ClusterTime { at_ms: clock.now().as_millis(), wall_ms: clock.wall_time(0).0, clock: mode };
         self.observer.set_time(moment);
         let (mut events, has_gap) = history.events_after(self.last_event);
         if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
@@ -99,15 +101,15 @@ impl LiveObserver {
         }
         for event in events {
             self.last_event = event.number;
-            if let ClusterEventKind::Broker(kind) = event.kind {
-                self.observer.apply_event(&Event { id: event.id, cause: event.cause, at: event.at, kind });
+            if let ClusterEventSource::Broker(kind) = event.kind {
+                self.observer.apply_event(&BrokerEvent { id: event.id, cause: event.cause, at: event.at, kind });
             }
         }
     }
 
-    /// Whether a fact is about a topic that the observer does not know.
+    /// Whether an event is about a topic that the observer does not know.
     fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
-        let ClusterEventKind::Broker(
+        let ClusterEventSource::Broker(
             BrokerEventKind::LeaderElected { partition, .. } | BrokerEventKind::IsrChanged { partition, .. },
         ) = &event.kind
         else {
@@ -116,7 +118,7 @@ impl LiveObserver {
         !self.observer.image().topics.contains_key(&partition.topic)
     }
 
-    /// Takes a fact of the host in; returns its id.
+    /// Records an event of the host, and returns its id.
     pub fn on_host_event(&mut self, event: &HostEvent, cause: Option<EventId>) -> EventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
         match event {
@@ -124,18 +126,23 @@ impl LiveObserver {
             HostEvent::BrokerRunning { broker } | HostEvent::Resumed { broker } => state(*broker, BrokerState::Running),
             HostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
             HostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostEvent::BrokerEnded { broker, how } => state(*broker, broker_state_after(how)),
-            HostEvent::Wiped { broker } => self.add_note(
-                EventKind::DiskFault,
+            HostEvent::BrokerEnded { broker, reason: how } => state(*broker, broker_state_after(how)),
+            HostEvent::Wiped { broker } => self.record_host_note(
+                TimelineEventKind::DiskFault,
                 format!("broker {broker}'s disk replaced"),
                 Some(*broker),
                 cause,
                 false,
             ),
-            HostEvent::FaultBegan { sort, text, brokers } => {
+            HostEvent::FaultBegan { category, text, brokers } => {
                 let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
-                let note =
-                    HostNote { kind: fault_event_kind(*sort), text: text.clone(), broker, cause, is_ongoing: true };
+                let note = HostEventDescription {
+                    kind: fault_event_kind(*category),
+                    text: text.clone(),
+                    broker,
+                    cause,
+                    is_ongoing: true,
+                };
                 let id = self.observer.record_link_event(brokers, note);
                 if let Some(again) = self.active_faults.insert(text.clone(), id) {
                     self.observer.end_event(again);
@@ -144,39 +151,43 @@ impl LiveObserver {
             }
             HostEvent::FaultEnded { text, broker } => {
                 // The active faults show which ones are over.
-                self.add_note(EventKind::Healed, text.clone(), *broker, cause, false)
+                self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause, false)
             }
             HostEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
                 self.observer.set_notice(Some(text.clone()));
-                self.add_note(EventKind::Clock, text, None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
             HostEvent::Paused { is_paused } => {
                 let text = if *is_paused { "time is paused" } else { "time runs" };
-                self.add_note(EventKind::Clock, text.to_owned(), None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause, false)
             }
             HostEvent::Speed { permille } => {
                 let text = format!("speed {}", f64::from(*permille) / 1_000.0);
-                self.add_note(EventKind::Clock, text, None, cause, false)
+                self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
-            HostEvent::ClientRefused { peer, reason } => {
-                self.add_note(EventKind::Mark, format!("client {peer} refused: {reason}"), None, cause, false)
-            }
+            HostEvent::ClientRefused { peer, reason } => self.record_host_note(
+                TimelineEventKind::Mark,
+                format!("client {peer} refused: {reason}"),
+                None,
+                cause,
+                false,
+            ),
             HostEvent::Warning { text } => {
-                self.add_note(EventKind::Mark, format!("warning: {text}"), None, cause, false)
+                self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause, false)
             }
         }
     }
 
-    fn add_note(
+    fn record_host_note(
         &mut self,
-        kind: EventKind,
+        kind: TimelineEventKind,
         text: String,
         broker: Option<BrokerId>,
         cause: Option<EventId>,
         is_ongoing: bool,
     ) -> EventId {
-        self.observer.record_host_event(HostNote { kind, text, broker, cause, is_ongoing })
+        self.observer.record_host_event(HostEventDescription { kind, text, broker, cause, is_ongoing })
     }
 
     /// Ends all faults that were reported so far.
@@ -197,45 +208,45 @@ impl LiveObserver {
     }
 }
 
-fn broker_state_after(how: &ExitReason) -> BrokerState {
-    match how {
-        ExitReason::Stopped => BrokerState::Stopped,
-        ExitReason::Killed => BrokerState::Killed,
-        ExitReason::PowerLost => BrokerState::PowerLost,
-        ExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
+fn broker_state_after(reason: &BrokerExitReason) -> BrokerState {
+    match reason {
+        BrokerExitReason::Stopped => BrokerState::Stopped,
+        BrokerExitReason::Killed => BrokerState::Killed,
+        BrokerExitReason::PowerLost => BrokerState::PowerLost,
+        BrokerExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
     }
 }
 
-fn fault_event_kind(sort: FaultCategory) -> EventKind {
-    match sort {
-        FaultCategory::LinkCut => EventKind::LinkCut,
-        FaultCategory::LinkSlow => EventKind::LinkSlow,
-        FaultCategory::LinkLossy => EventKind::LinkLossy,
-        FaultCategory::DiskSlow => EventKind::DiskSlow,
-        FaultCategory::DiskFault => EventKind::DiskFault,
-        FaultCategory::Clock => EventKind::Clock,
-        FaultCategory::Access => EventKind::Access,
+fn fault_event_kind(category: FaultCategory) -> TimelineEventKind {
+    match category {
+        FaultCategory::LinkCut => TimelineEventKind::LinkCut,
+        FaultCategory::LinkSlow => TimelineEventKind::LinkSlow,
+        FaultCategory::LinkLossy => TimelineEventKind::LinkLossy,
+        FaultCategory::DiskSlow => TimelineEventKind::DiskSlow,
+        FaultCategory::DiskFault => TimelineEventKind::DiskFault,
+        FaultCategory::Clock => TimelineEventKind::Clock,
+        FaultCategory::Access => TimelineEventKind::Access,
     }
 }
 
 impl Supervisor {
     /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and of the rest in turn. Takes as long as the slowest broker's
     /// step, 200 ms at most.
-    pub(super) fn refresh(&self) {
-        self.refresh_with(Observer::next_scope);
+    pub(super) fn refresh_snapshots(&self) {
+        self.refresh_with(Observer::next_snapshot_scope);
     }
 
     /// The same with these groups, or with all.
     pub(super) fn refresh_groups(&self, groups: Option<Vec<Arc<str>>>) {
-        self.refresh_with(|observer, id| SnapshotScope { groups: groups.clone(), ..observer.next_scope(id) });
+        self.refresh_with(|observer, id| SnapshotScope { groups: groups.clone(), ..observer.next_snapshot_scope(id) });
     }
 
     /// The same with everything that is to be counted.
     pub(super) fn refresh_scope(&self, report_scope: &ReportScope) {
-        let scope = self.host.watch().observer.snapshot_scope(report_scope);
+        let scope = self.host.live_observer().observer.snapshot_scope(report_scope);
         self.refresh_with(|_, _| scope.clone());
         // A group may have committed offsets in further partitions, whose ends its lag needs.
-        let wider = self.host.watch().observer.snapshot_scope(report_scope);
+        let wider = self.host.live_observer().observer.snapshot_scope(report_scope);
         if scope.partitions.is_some() && wider != scope {
             self.refresh_with(|_, _| wider.clone());
         }
@@ -246,27 +257,27 @@ impl Supervisor {
         let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let ids: Vec<BrokerId> = self.slots().keys().copied().collect();
         let scopes = {
-            let mut observed = self.host.watch();
+            let mut observed = self.host.live_observer();
             ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
         };
-        let snapshots = self.snapshots(&scopes);
+        let snapshots = self.broker_snapshots(&scopes);
         let activity = self.client_activity(&mut owners);
         self.external_clients.store(self.count_external_clients(&owners), Ordering::Relaxed);
         let mut dead = Vec::new();
         let mut disks = Vec::new();
         for (id, slot) in self.slots().iter() {
-            if matches!(slot.status.phase(), BrokerPhase::Ended(_)) && !slot.logs.is_empty() {
+            if matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.store().map(|store| (*id, store.bytes())));
+            disks.extend(slot.status.store().map(|store| (*id, store.size_bytes())));
         }
         let faults = self.active_faults();
         let passed = self.host.link_traffic();
         let links = self.host.with_links(|links| active_faults::link_reports(links, &passed));
-        let report = self.workload.ledger();
+        let report = self.workload.ledger_report();
         let count = u64::from(self.options.brokers.max(1));
         let limit = self.options.memory_limit.filter(|_| self.options.durability == Durability::Memory);
-        let mut observed = self.host.watch();
+        let mut observed = self.host.live_observer();
         let newest =
             snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
         observed.catch_up(&self.host.clock, &self.host.history, newest);
@@ -305,26 +316,26 @@ impl Supervisor {
 
 impl Supervisor {
     /// What clients did since the last call, once their processes were searched.
-    fn client_activity(&self, client_processes: &mut ClientProcesses) -> Vec<ConnectionReport> {
+    fn client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
         let slots = self.slots();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
         let mut activity = Vec::new();
         for (service, _) in &services {
-            activity.append(&mut service.take_accounts());
+            activity.append(&mut service.take_client_reports());
         }
         if activity.is_empty() && !client_processes.has_pending() {
             return activity;
         }
-        let mut ends = BTreeMap::new();
+        let mut addrs = BTreeMap::new();
         for (service, address) in &services {
-            ends.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
+            addrs.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
         }
-        client_processes.resolve_pending(activity, &ends)
+        client_processes.resolve_pending(activity, &addrs)
     }
 
     /// How many other programs are connected to brokers: processes of this machine, and other machines.
-    fn count_external_clients(&self, client_processes: &ClientProcesses) -> usize {
+    fn count_external_clients(&self, client_processes: &ClientProcessResolver) -> usize {
         let slots = self.slots();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);

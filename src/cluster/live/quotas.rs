@@ -5,10 +5,10 @@
 //!
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
-use crate::live::client_link::ClientLink;
+use crate::live::client_link::ClientLinkFaults;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
-use kafkarium_engine::quota::limit::QuotaKey;
+use kafkarium_engine::quota::limit::QuotaType;
 use kafkarium_engine::quota::rate::QuotaWindows;
 use kafkarium_engine::time::Instant;
 use std::net::IpAddr;
@@ -35,7 +35,7 @@ impl ChannelMute {
     }
 
     /// Waits until it is read again.
-    pub async fn wait_unmuted(&self, link: &ClientLink) {
+    pub async fn wait_unmuted(&self, link: &ClientLinkFaults) {
         loop {
             let until = self.0.load(Ordering::Relaxed);
             if until == 0 {
@@ -55,17 +55,17 @@ impl ChannelMute {
 
 /// How many connections to a broker each address may open.
 #[derive(Debug, Default)]
-pub struct ConnectionThrottle {
+pub struct ConnectionRateLimiter {
     is_limited: AtomicBool,
     state: Mutex<(Arc<QuotaImage>, QuotaWindows, ConnectionQuotas)>,
 }
 
-impl ConnectionThrottle {
+impl ConnectionRateLimiter {
     /// Applies new quotas.
     pub fn update(&self, quotas: &Arc<QuotaImage>, windows: QuotaWindows) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         (state.0, state.1) = (Arc::clone(quotas), windows);
-        self.is_limited.store(quotas.has_quota(QuotaKey::ConnectionCreationRate), Ordering::Relaxed);
+        self.is_limited.store(quotas.has_quota(QuotaType::ConnectionCreationRate), Ordering::Relaxed);
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.
@@ -75,6 +75,6 @@ impl ConnectionThrottle {
         }
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let (quotas, windows, connections) = &mut *state;
-        connections.open(quotas, *windows, now, address).map(Duration::from_millis)
+        connections.record_connection(quotas, *windows, now, address).map(Duration::from_millis)
     }
 }

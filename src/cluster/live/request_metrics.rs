@@ -6,7 +6,7 @@
 //!
 //! Not here: the metrics (`http/metrics`).
 
-use kafkarium_observer::cluster_api::Latency;
+use kafkarium_observer::cluster_api::ResponseLatency;
 use kafkarium_protocol::api::ApiKey;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -54,10 +54,10 @@ impl LatencyHistogram {
             self.rotate(window);
         }
         self.count.fetch_add(1, Ordering::Relaxed);
-        self.windows[(window % 2) as usize][bucket_of(latency)].fetch_add(1, Ordering::Relaxed);
+        self.windows[(window % 2) as usize][bucket_index(latency)].fetch_add(1, Ordering::Relaxed);
     }
 
-    fn latency(&self, window: u64) -> Latency {
+    fn quantiles(&self, window: u64) -> ResponseLatency {
         self.rotate(window);
         let [one, other] = &self.windows;
         let counts = one
@@ -75,7 +75,7 @@ impl LatencyHistogram {
             });
             Some((name, bucket_upper_bound(bucket?).as_secs_f64() * 1_000.0))
         };
-        Latency {
+        ResponseLatency {
             count: self.count.load(Ordering::Relaxed),
             quantiles: QUANTILES.into_iter().filter_map(quantile).collect(),
         }
@@ -87,7 +87,7 @@ const QUANTILES: [(&str, u64); 6] =
     [("0.50", 500), ("0.75", 750), ("0.95", 950), ("0.98", 980), ("0.99", 990), ("0.999", 999)];
 
 /// Where a time is counted.
-fn bucket_of(latency: Duration) -> usize {
+fn bucket_index(latency: Duration) -> usize {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX).clamp(1, u64::from(u32::MAX));
     let power = us.ilog2() as usize;
     let part = ((us - (1 << power)) * SUB_BUCKETS as u64) >> power;
@@ -135,9 +135,9 @@ impl RequestMetrics {
     }
 
     /// The response times of each API.
-    pub fn latency(&self) -> BTreeMap<&'static str, Latency> {
+    pub fn latency(&self) -> BTreeMap<&'static str, ResponseLatency> {
         let window = self.started_at.elapsed().as_secs() / WINDOW_S;
-        let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.latency(window)));
+        let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.quantiles(window)));
         ApiKey::ALL.iter().filter_map(latency).collect()
     }
 }
@@ -164,13 +164,13 @@ mod tests {
     fn a_bucket_overstates_a_latency_by_an_eighth_at_most() {
         for us in [1, 2, 3, 7, 8, 9, 100, 999, 1_000, 65_537, 3_000_000, 4_000_000_000] {
             let (latency, reported) =
-                (Duration::from_micros(us), bucket_upper_bound(bucket_of(Duration::from_micros(us))));
+                (Duration::from_micros(us), bucket_upper_bound(bucket_index(Duration::from_micros(us))));
             assert!(
                 reported > latency && reported <= latency + latency / 8 + Duration::from_micros(1),
                 "{latency:?} as {reported:?}"
             );
         }
-        assert_eq!((bucket_of(Duration::ZERO), bucket_of(Duration::MAX)), (0, BUCKETS - 1));
+        assert_eq!((bucket_index(Duration::ZERO), bucket_index(Duration::MAX)), (0, BUCKETS - 1));
     }
 
     #[test]
@@ -178,13 +178,13 @@ mod tests {
         let times = LatencyHistogram::new(0);
         (0..90).for_each(|_| times.record(Duration::from_micros(1_000), 0));
         (0..10).for_each(|_| times.record(Duration::from_millis(500), 1));
-        let quantile = |latency: &Latency, name: &str| latency.quantiles.get(name).copied();
-        let latency = times.latency(1);
+        let quantile = |latency: &ResponseLatency, name: &str| latency.quantiles.get(name).copied();
+        let latency = times.quantiles(1);
         assert!(quantile(&latency, "0.50").is_some_and(|ms| (1.0..1.2).contains(&ms)), "{latency:?}");
         assert!(quantile(&latency, "0.95").is_some_and(|ms| (500.0..563.0).contains(&ms)), "{latency:?}");
-        let later = times.latency(2);
+        let later = times.quantiles(2);
         assert!(quantile(&later, "0.50").is_some_and(|ms| ms >= 500.0), "{later:?}");
-        let much_later = times.latency(9);
+        let much_later = times.quantiles(9);
         assert_eq!((much_later.count, much_later.quantiles.len()), (100, 0), "nothing was asked lately");
     }
 }

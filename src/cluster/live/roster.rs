@@ -17,27 +17,27 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-const ROSTER_FILE: &str = "cluster.json";
+const MANIFEST_FILE: &str = "cluster.json";
 /// Kafka's alphabet for ids in text (URL-safe base 64).
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Why a roster cannot be used.
+/// Why `cluster.json` cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum RosterError {
+pub enum ManifestError {
     /// The operating system refuses.
     #[error("{}: {error}", path.display())]
     Io { path: PathBuf, error: io::Error },
-    /// It is none.
+    /// The file is not a valid manifest.
     #[error("{} is damaged: {reason}", path.display())]
     Damaged { path: PathBuf, reason: String },
-    /// Some would be ignored, with their logs.
+    /// The options have fewer log directories than the brokers, so logs would be ignored.
     #[error("the brokers have {known} log directories: there can be more, but not fewer")]
     FewerLogDirs { known: u8 },
 }
 
 /// A broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RosterEntry {
+pub struct ManifestBroker {
     pub id: BrokerId,
     pub port: u16,
     /// Its log directory.
@@ -47,12 +47,12 @@ pub struct RosterEntry {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct RosterFile {
+struct ManifestFile {
     cluster_id: String,
     /// How many log directories each broker has.
     #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
     log_dirs: u8,
-    brokers: Vec<RosterEntry>,
+    brokers: Vec<ManifestBroker>,
     voters: BTreeMap<i32, DirectoryId>,
 }
 
@@ -67,14 +67,14 @@ fn is_one(count: &u8) -> bool {
 
 /// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
 #[derive(Debug)]
-pub struct ClusterRoster {
+pub struct ClusterManifest {
     path: Option<PathBuf>,
-    contents: RosterFile,
+    contents: ManifestFile,
     voters: BTreeMap<BrokerId, DirectoryId>,
 }
 
-impl ClusterRoster {
-    /// Reads the roster of a folder, or makes one for what the options ask for. Ports are the options' if they name
+impl ClusterManifest {
+    /// Reads the manifest of a folder, or creates one from the options. Ports are the options' if they name
     /// some.
     ///
     /// # Errors
@@ -84,14 +84,14 @@ impl ClusterRoster {
         keeps_files: bool,
         options: &ClusterOptions,
         rng: &mut Prng,
-    ) -> Result<ClusterRoster, RosterError> {
-        let path = folder.join(ROSTER_FILE);
-        let found = if keeps_files { read_roster(&path)? } else { None };
-        let mut contents = found.clone().unwrap_or_else(|| new_cluster(options, rng));
+    ) -> Result<ClusterManifest, ManifestError> {
+        let path = folder.join(MANIFEST_FILE);
+        let found = if keeps_files { read_manifest(&path)? } else { None };
+        let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
         for n in 1..=i32::from(options.brokers) {
             if !contents.brokers.iter().any(|member| member.id.0 == n) {
                 let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
-                contents.brokers.push(RosterEntry {
+                contents.brokers.push(ManifestBroker {
                     id: BrokerId(n),
                     port: 0,
                     directory: DirectoryId(rng.uuid()),
@@ -106,7 +106,7 @@ impl ClusterRoster {
         }
         let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
         if log_dirs < contents.log_dirs {
-            return Err(RosterError::FewerLogDirs { known: contents.log_dirs });
+            return Err(ManifestError::FewerLogDirs { known: contents.log_dirs });
         }
         contents.log_dirs = log_dirs;
         for (n, member) in (0_u16..).zip(&mut contents.brokers) {
@@ -116,15 +116,15 @@ impl ClusterRoster {
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
         let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_copy(&path);
-        let mut roster = ClusterRoster { path: keeps_files.then_some(path), contents, voters };
+        let mut manifest = ClusterManifest { path: keeps_files.then_some(path), contents, voters };
         if !is_stored {
-            roster.save()?;
+            manifest.save()?;
         }
-        let members = roster.contents.brokers.iter().map(|member| member.id);
+        let members = manifest.contents.brokers.iter().map(|member| member.id);
         for id in members.filter(|id| keeps_files && wipe_marker(folder, *id).exists()).collect::<Vec<_>>() {
-            roster.replace_disk(id, DirectoryId(rng.uuid()))?;
+            manifest.replace_disk(id, DirectoryId(rng.uuid()))?;
         }
-        Ok(roster)
+        Ok(manifest)
     }
 
     pub fn cluster_id(&self) -> &str {
@@ -137,7 +137,7 @@ impl ClusterRoster {
     }
 
     /// The brokers, by id.
-    pub fn members(&self) -> &[RosterEntry] {
+    pub fn members(&self) -> &[ManifestBroker] {
         &self.contents.brokers
     }
 
@@ -150,7 +150,7 @@ impl ClusterRoster {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, member: RosterEntry) -> Result<(), RosterError> {
+    pub fn add(&mut self, member: ManifestBroker) -> Result<(), ManifestError> {
         self.contents.brokers.push(member);
         self.save()
     }
@@ -159,23 +159,23 @@ impl ClusterRoster {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn remove(&mut self, id: BrokerId) -> Result<(), RosterError> {
+    pub fn remove(&mut self, id: BrokerId) -> Result<(), ManifestError> {
         self.contents.brokers.retain(|member| member.id != id);
         self.save()
     }
 
-    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterRoster::open`] completes it: an
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterManifest::open`] completes it: an
     /// empty log under the old id would pass for a voter's.
     ///
     /// # Errors
-    /// If the files cannot be removed, or the roster cannot be written.
-    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), RosterError> {
+    /// If the files cannot be removed, or the manifest cannot be written.
+    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ManifestError> {
         let Some(path) = self.path.clone() else {
             return self.update_member(id, |member| member.directory = directory);
         };
         let folder = path.parent().unwrap_or(Path::new("."));
         let mark = wipe_marker(folder, id);
-        let failed = |error| RosterError::Io { path: mark.clone(), error };
+        let failed = |error| ManifestError::Io { path: mark.clone(), error };
         DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
         files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
         self.update_member(id, |member| member.directory = directory)?;
@@ -190,14 +190,14 @@ impl ClusterRoster {
         }
     }
 
-    fn update_member(&mut self, id: BrokerId, change: impl Fn(&mut RosterEntry)) -> Result<(), RosterError> {
+    fn update_member(&mut self, id: BrokerId, change: impl Fn(&mut ManifestBroker)) -> Result<(), ManifestError> {
         self.contents.brokers.iter_mut().filter(|member| member.id == id).for_each(change);
         self.save()
     }
 
-    fn save(&self) -> Result<(), RosterError> {
+    fn save(&self) -> Result<(), ManifestError> {
         let Some(path) = &self.path else { return Ok(()) };
-        durable_file::write_json(path, &self.contents).map_err(|error| RosterError::Io { path: path.clone(), error })
+        durable_file::write_json(path, &self.contents).map_err(|error| ManifestError::Io { path: path.clone(), error })
     }
 }
 
@@ -211,20 +211,20 @@ fn wipe_marker(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}.wiped"))
 }
 
-fn read_roster(path: &Path) -> Result<Option<RosterFile>, RosterError> {
+fn read_manifest(path: &Path) -> Result<Option<ManifestFile>, ManifestError> {
     durable_file::read_json(path).map_err(|error| match error.kind() {
-        io::ErrorKind::InvalidData => RosterError::Damaged { path: path.to_owned(), reason: error.to_string() },
-        _ => RosterError::Io { path: path.to_owned(), error },
+        io::ErrorKind::InvalidData => ManifestError::Damaged { path: path.to_owned(), reason: error.to_string() },
+        _ => ManifestError::Io { path: path.to_owned(), error },
     })
 }
 
-fn new_cluster(options: &ClusterOptions, rng: &mut Prng) -> RosterFile {
+fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> ManifestFile {
     let member =
-        |n: u8| RosterEntry { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
-    let brokers: Vec<RosterEntry> = (1..=options.brokers).map(member).collect();
+        |n: u8| ManifestBroker { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
+    let brokers: Vec<ManifestBroker> = (1..=options.brokers).map(member).collect();
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
-    RosterFile { cluster_id: cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
+    ManifestFile { cluster_id: cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
 }
 
 /// An id as Kafka writes it: 22 letters for 16 bytes.
@@ -244,20 +244,20 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let mut first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
+        let mut first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
-        let mut again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let mut again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!((again.contents.clone(), again.voters().len()), (first.contents.clone(), 3));
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
-        let grown = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let grown = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(grown.members().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
         assert_eq!((grown.members()[0].directory, grown.voters().len()), (directory, 3));
         assert!(grown.members().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
-            let roster = ClusterRoster::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
-            roster.members().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
+            let manifest = ClusterManifest::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
+            manifest.members().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
         };
         assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
         assert_eq!(racks(&ClusterOptions { brokers: 5, ..options.clone() }), "abcab", "they are kept");
@@ -270,32 +270,32 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            ClusterRoster::open(folder.path(), true, &options, &mut Prng::new(1)).map(|roster| roster.log_dirs())
+            ClusterManifest::open(folder.path(), true, &options, &mut Prng::new(1)).map(|manifest| manifest.log_dirs())
         };
-        let text = || std::fs::read_to_string(folder.path().join(ROSTER_FILE)).expect("there");
+        let text = || std::fs::read_to_string(folder.path().join(MANIFEST_FILE)).expect("there");
         assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
         assert_eq!(
             (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
             (3, 3, true)
         );
-        assert!(matches!(open(Some(2)), Err(RosterError::FewerLogDirs { known: 3 })));
+        assert!(matches!(open(Some(2)), Err(ManifestError::FewerLogDirs { known: 3 })));
     }
 
     #[test]
-    fn a_wipe_that_was_cut_short_is_done_to_its_end() {
+    fn an_interrupted_wipe_is_completed() {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
+        let first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
         let store = broker_directory(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
         DataFile::create(&wipe_marker(folder.path(), BrokerId(1))).expect("made");
-        let again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
         let directories =
-            |roster: &ClusterRoster| roster.members().iter().map(|member| member.directory).collect::<Vec<_>>();
+            |manifest: &ClusterManifest| manifest.members().iter().map(|member| member.directory).collect::<Vec<_>>();
         let (old, new) = (directories(&first), directories(&again));
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
-        let third = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let third = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(directories(&third), new, "once");
     }
 

@@ -7,12 +7,12 @@ use crate::live::extra_listener::ExtraListener;
 use crate::live::handle::LiveCluster;
 use crate::live::history::{FaultCategory, HostEvent};
 use crate::live::supervisor::Supervisor;
-use crate::security::cert_resolver::{CertResolver, CertState, ClientAuth};
+use crate::security::cert_resolver::{CertResolver, CertState, SslClientAuth};
 use crate::security::{client_files, users};
-use kafkarium_command::{ClientKind, Command, UserCommand};
+use kafkarium_command::{ClientLibrary, Command, UserCommand};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::blocking::BlockingConnection;
-use kafkarium_net::client_config::{ClientProperties, ConnectOptions, SecurityProtocol};
+use kafkarium_net::client_config::{ClientProperties, ConnectOverrides, SecurityProtocol};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::observation::active_faults::FaultDescription;
 use kafkarium_observer::view::FaultKind;
@@ -36,7 +36,7 @@ pub struct HttpsConfig {
 
 impl Supervisor {
     /// `HOST:PORT,…` of the listener that the settings are for: the first with TLS, and with a login if there are users. `None`: there is none.
-    pub fn secured_servers(&self) -> Option<String> {
+    pub fn secure_bootstrap_servers(&self) -> Option<String> {
         let has_users = self.security.as_ref().is_some_and(|security| !security.passwords.is_empty());
         let protocol = |listener: &ExtraListener| listener.options().map(|options| options.protocol);
         let required = if has_users { SecurityProtocol::SaslSsl } else { SecurityProtocol::Ssl };
@@ -55,11 +55,11 @@ impl Supervisor {
     /// Writes the files for clients.
     pub(super) fn write_client_configs(&self) -> io::Result<()> {
         let Some(security) = &self.security else { return Ok(()) };
-        let Some(servers) = self.secured_servers() else {
-            return client_files::write_authority(&security.folder, &security.authority);
+        let Some(servers) = self.secure_bootstrap_servers() else {
+            return client_files::write_ca_files(&security.folder, &security.authority);
         };
         client_files::write_user_files(&security.folder, &servers, &security.authority, &security.passwords)?;
-        self.host.watch().observer.set_settings_dir(&security.folder);
+        self.host.live_observer().observer.set_settings_dir(&security.folder);
         Ok(())
     }
 }
@@ -67,7 +67,7 @@ impl Supervisor {
 impl LiveCluster {
     /// Where secured clients connect, and the folder with their settings; `None`: nothing is secured.
     pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
-        Some((self.inner.secured_servers()?, self.inner.security.as_ref()?.folder.clone()))
+        Some((self.inner.secure_bootstrap_servers()?, self.inner.security.as_ref()?.folder.clone()))
     }
 
     /// Loads and readers that start from now on log in as a user, like the applications of a secured cluster.
@@ -76,10 +76,10 @@ impl LiveCluster {
     /// If the cluster has no such user.
     pub fn set_workload_user(&self, user: &str) -> Result<(), String> {
         let (_, folder) = self.secure_endpoint().ok_or(NOT_SECURED_ERROR)?;
-        let settings = ClientProperties::read(&folder.join(user).join(ClientKind::Java.settings_file_name()))?;
+        let settings = ClientProperties::read(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
         let options =
-            ConnectOptions { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
-        self.inner.workload.set_access(settings.connection_config(options)?);
+            ConnectOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
+        self.inner.workload.set_connection_config(settings.connection_config(options)?);
         Ok(())
     }
 
@@ -88,11 +88,11 @@ impl LiveCluster {
         let authority = Arc::clone(self.inner.security.as_ref()?.authority());
         let trusted = authority.certificate().clone();
         let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_names())?.to_vec();
-        let resolver = CertResolver::new(authority, "kafkarium".to_owned(), hosts, ClientAuth::None);
+        let resolver = CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None);
         Some(HttpsConfig { config: resolver.config(), trusted })
     }
 
-    /// Lets the users of a secured cluster in. It has to be ready.
+    /// Creates the users of a secured cluster, which has to be ready.
     ///
     /// # Errors
     /// Why it does not.
@@ -100,11 +100,11 @@ impl LiveCluster {
         let passwords = self.inner.security.as_ref().map(|security| &security.passwords);
         let Some(passwords) = passwords.filter(|passwords| !passwords.is_empty()) else { return Ok(()) };
         let admitted =
-            self.inner.plaintext_client().and_then(|mut direct| users::provision_users(passwords, &mut direct));
+            self.inner.plaintext_client().and_then(|mut connection| users::provision_users(passwords, &mut connection));
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
             self.inner.emit(HostEvent::FaultBegan {
-                sort: FaultCategory::Access,
+                category: FaultCategory::Access,
                 text: text.clone(),
                 brokers: Vec::new(),
             });
@@ -118,7 +118,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If no listener speaks TLS.
-    pub(super) fn change_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+    pub(super) fn reissue_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
         let all: Vec<BrokerId> = self.slots().keys().copied().collect();
         let ids = ids.unwrap_or(&all);
         let shown = if is_expired { CertState::Expired } else { CertState::Valid };
@@ -126,7 +126,7 @@ impl Supervisor {
         for (listener, id) in self.extra_listeners.iter().flat_map(|listener| ids.iter().map(move |id| (listener, *id)))
         {
             if let Some(resolver) = listener.cert_resolver(id) {
-                resolver.replace(shown);
+                resolver.reissue(shown);
                 is_done = true;
             }
         }
@@ -135,9 +135,9 @@ impl Supervisor {
         }
         for id in ids {
             let expired = format!("cert expire {id}");
-            self.host.watch().end_faults(|fault| fault == expired);
+            self.host.live_observer().end_faults(|fault| fault == expired);
             self.emit(if is_expired {
-                HostEvent::FaultBegan { sort: FaultCategory::Access, text: expired, brokers: vec![*id] }
+                HostEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
             } else {
                 HostEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
             });
@@ -156,11 +156,11 @@ impl Supervisor {
     }
 
     /// Replaces the brokers' expired certificates.
-    pub(super) fn renew_expired(&self) {
+    pub(super) fn renew_expired_certs(&self) {
         let expired = self.brokers_with_expired_certs();
         if !expired.is_empty() {
             // They have one.
-            let _ = self.change_certificates(Some(&expired), false);
+            let _ = self.reissue_certificates(Some(&expired), false);
         }
     }
 
@@ -168,38 +168,38 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    pub(super) fn change_user(&self, command: &UserCommand) -> Result<(), String> {
+    pub(super) fn apply_user_command(&self, command: &UserCommand) -> Result<(), String> {
         let name = command.name();
         let passwords = self.security.as_ref().map(|security| &security.passwords);
         let passwords = passwords.filter(|passwords| !passwords.is_empty());
         let passwords = passwords.ok_or("the cluster has no users: start it with --secure")?;
         let known = || passwords.keys().cloned().collect::<Vec<_>>().join(", ");
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
-        let direct = &mut self.plaintext_client()?;
+        let connection = &mut self.plaintext_client()?;
         let fault = match command {
             UserCommand::Lock { .. } => {
                 if self.faults().users.get(name) != Some(&LOCKED) {
-                    users::delete_credentials(name, direct)?;
+                    users::delete_credentials(name, connection)?;
                 }
                 Some(LOCKED)
             }
             UserCommand::Password { .. } => {
-                users::set_credentials(name, &users::generate_password(), direct)?;
+                users::set_credentials(name, &users::generate_password(), connection)?;
                 Some("has another password")
             }
             UserCommand::Restore { .. } => {
-                users::set_credentials(name, own, direct)?;
+                users::set_credentials(name, own, connection)?;
                 None
             }
             UserCommand::Scram(_) => return Err(format!("`{}` is no fault", Command::User(command.clone()))),
         };
         let text = Command::User(command.clone()).to_string();
         let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));
-        self.host.watch().end_faults(|fault| began.iter().any(|began| began == fault));
+        self.host.live_observer().end_faults(|fault| began.iter().any(|began| began == fault));
         match fault {
             Some(fault) => {
                 self.faults().users.insert(name.to_owned(), fault);
-                self.emit(HostEvent::FaultBegan { sort: FaultCategory::Access, text, brokers: Vec::new() });
+                self.emit(HostEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
             }
             None => {
                 self.faults().users.remove(name);
@@ -215,7 +215,7 @@ impl Supervisor {
     /// If the brokers do not do it.
     pub(super) fn restore_users(&self) -> Result<(), String> {
         let names: Vec<String> = self.faults().users.keys().cloned().collect();
-        names.into_iter().try_for_each(|name| self.change_user(&UserCommand::Restore { name }))
+        names.into_iter().try_for_each(|name| self.apply_user_command(&UserCommand::Restore { name }))
     }
 
     /// Faults that keep clients out.

@@ -1,7 +1,7 @@
 //! Why a live cluster does not start.
 
 use crate::data_dir::DataDirError;
-use crate::live::roster::RosterError;
+use crate::live::roster::ManifestError;
 use kafkarium_protocol::ids::BrokerId;
 use std::io;
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 /// Why a cluster cannot be started, or a broker added.
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
-pub enum StartError {
+pub enum ClusterStartError {
     /// A port is taken.
     #[error("port {} of broker {broker} is in use; the next {} free ports begin at {free}", address.port(), port_count)]
     PortInUse { broker: BrokerId, address: SocketAddr, port_count: usize, free: u16 },
@@ -22,9 +22,9 @@ pub enum StartError {
     /// Settings contradict each other.
     #[error("--set: {0}")]
     Settings(String),
-    /// The roster of the data folder cannot be used.
+    /// The manifest of the data folder cannot be used.
     #[error(transparent)]
-    Roster(#[from] RosterError),
+    Manifest(#[from] ManifestError),
     /// The data folder cannot be marked.
     #[error(transparent)]
     Folder(#[from] DataDirError),

@@ -4,58 +4,58 @@
 //!
 //! Not here: the broker's data, which is in its snapshot.
 
-use crate::live::history::ExitReason;
-use kafkarium_storage::StoreControl;
+use crate::live::history::BrokerExitReason;
+use kafkarium_storage::StoreFaultControl;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum BrokerPhase {
+pub enum BrokerThreadPhase {
     /// It recovers its store.
     #[default]
     Starting,
     /// It takes part.
     Running,
-    Ended(ExitReason),
+    Ended(BrokerExitReason),
 }
 
 #[derive(Default)]
-struct StatusInner {
-    phase: BrokerPhase,
+struct BrokerStatusInner {
+    phase: BrokerThreadPhase,
     is_fenced: bool,
     is_controller: bool,
     is_suspended: bool,
-    store: Option<StoreControl>,
+    store: Option<StoreFaultControl>,
 }
 
 /// The state of a broker's process, which other threads read without waiting for the broker.
 #[derive(Default)]
-pub struct BrokerStatus {
-    inner: Mutex<StatusInner>,
+pub struct SharedBrokerStatus {
+    inner: Mutex<BrokerStatusInner>,
 }
 
-impl BrokerStatus {
-    fn lock(&self) -> MutexGuard<'_, StatusInner> {
+impl SharedBrokerStatus {
+    fn lock(&self) -> MutexGuard<'_, BrokerStatusInner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Marks it as running. True if anything is new.
     pub fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
         let mut inner = self.lock();
-        let is_new =
-            inner.phase != BrokerPhase::Running || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
-        inner.phase = BrokerPhase::Running;
+        let is_new = inner.phase != BrokerThreadPhase::Running
+            || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
+        inner.phase = BrokerThreadPhase::Running;
         (inner.is_fenced, inner.is_controller) = (is_fenced, is_controller);
         is_new
     }
 
     /// Sets the state of its process.
-    pub fn set_phase(&self, phase: BrokerPhase) {
+    pub fn set_phase(&self, phase: BrokerThreadPhase) {
         let mut inner = self.lock();
-        if phase != BrokerPhase::Running {
+        if phase != BrokerThreadPhase::Running {
             inner.is_controller = false;
         }
-        if matches!(phase, BrokerPhase::Ended(_)) {
+        if matches!(phase, BrokerThreadPhase::Ended(_)) {
             // An open store keeps the database locked.
             inner.store = None;
         }
@@ -63,14 +63,14 @@ impl BrokerStatus {
     }
 
     /// The state of its process.
-    pub fn phase(&self) -> BrokerPhase {
+    pub fn phase(&self) -> BrokerThreadPhase {
         self.lock().phase.clone()
     }
 
     /// It runs, is not fenced and not suspended.
     pub fn is_serving(&self) -> bool {
         let inner = self.lock();
-        inner.phase == BrokerPhase::Running && !inner.is_fenced && !inner.is_suspended
+        inner.phase == BrokerThreadPhase::Running && !inner.is_fenced && !inner.is_suspended
     }
 
     /// Marks it as suspended, or not.
@@ -84,12 +84,12 @@ impl BrokerStatus {
     }
 
     /// Its store is open.
-    pub fn set_store(&self, store: StoreControl) {
+    pub fn set_store(&self, store: StoreFaultControl) {
         self.lock().store = Some(store);
     }
 
     /// Its store, while it is open.
-    pub fn store(&self) -> Option<StoreControl> {
+    pub fn store(&self) -> Option<StoreFaultControl> {
         self.lock().store.clone()
     }
 }

@@ -7,35 +7,35 @@
 //! (`observer_feed.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::acceptor::{self, BoundPorts};
+use crate::live::acceptor::{self, BrokerSockets};
 use crate::live::backend::ObserverThread;
-use crate::live::broker_thread::{BrokerExit, BrokerSetup, StoreLocation, run_broker};
-use crate::live::client_link::ClientLink;
-use crate::live::client_processes::ClientProcesses;
+use crate::live::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
+use crate::live::client_link::ClientLinkFaults;
+use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::TICK_INTERVAL;
-use crate::live::extra_listener::{ExtraListener, ListenerEndpoint};
-use crate::live::faults::FaultState;
-use crate::live::history::{ExitReason, HostEvent};
-use crate::live::host::BrokerHost;
-use crate::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
-use crate::live::roster::{self, ClusterRoster, RosterEntry};
-use crate::live::service::{Service, login_splitter};
-use crate::live::start_error::StartError;
-use crate::live::status::{BrokerPhase, BrokerStatus};
+use crate::live::extra_listener::{BrokerListener, ExtraListener};
+use crate::live::faults::LiveFaultState;
+use crate::live::history::{BrokerExitReason, HostEvent};
+use crate::live::host::LiveHostState;
+use crate::live::mailbox::{BrokerControl, BrokerExitMode, BrokerMailbox, MailboxItem};
+use crate::live::roster::{self, ClusterManifest, ManifestBroker};
+use crate::live::socket_server::{SocketServer, login_splitter};
+use crate::live::start_error::ClusterStartError;
+use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
 use crate::live::{jwks, login, ports};
-use crate::options::{ClusterOptions, DataLocation, Durability};
+use crate::options::{ClusterOptions, DataDirLocation, Durability};
 use crate::racks::Racks;
-use crate::security::state::{ClusterSecurity, SECURED, add_plain_super_user};
-use kafkarium_command::values::Setting;
+use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_plain_super_user};
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
-use kafkarium_engine::io::{LogInfo, SequenceCounters};
+use kafkarium_engine::io::{BrokerSeqCounters, StoreLogSummary};
 use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{Observer, ObserverConfig};
-use kafkarium_observer::view::Capabilities;
+use kafkarium_observer::view::HostCapabilities;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::EventId;
 use kafkarium_storage::{MemoryStore, StoreOptions};
@@ -61,47 +61,47 @@ const IDLE_MAX_MS: i64 = 600_000;
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// A broker, running or not.
-pub(super) struct BrokerSlot {
-    pub(super) member: RosterEntry,
+pub(super) struct BrokerHandle {
+    pub(super) member: ManifestBroker,
     pub(super) address: SocketAddr,
-    pub(super) status: Arc<BrokerStatus>,
-    pub(super) mailbox: Arc<Mailbox>,
-    pub(super) service: Option<Arc<Service>>,
-    thread: Option<JoinHandle<BrokerExit>>,
+    pub(super) status: Arc<SharedBrokerStatus>,
+    pub(super) mailbox: Arc<BrokerMailbox>,
+    pub(super) service: Option<Arc<SocketServer>>,
+    thread: Option<JoinHandle<BrokerThreadResult>>,
     /// Its store while it is down, in mode `memory`.
     memory: Option<MemoryStore>,
-    seqs: SequenceCounters,
+    seqs: BrokerSeqCounters,
     pub(super) skew_ms: Arc<AtomicI64>,
     /// When its state changed last.
     pub(super) since: Instant,
     /// What is left of its logs, while it is down.
-    pub(super) logs: Arc<[LogInfo]>,
+    pub(super) logs: Arc<[StoreLogSummary]>,
 }
 
 /// The shared state of a live cluster.
 pub struct Supervisor {
-    pub(super) host: Arc<BrokerHost>,
+    pub(super) host: Arc<LiveHostState>,
     pub(super) options: ClusterOptions,
     /// Free ports that its brokers were given.
     reserved_ports: Mutex<Vec<ports::ReservedPort>>,
     /// The listeners beside the plain one.
     pub(super) extra_listeners: Vec<Arc<ExtraListener>>,
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
-    pub(super) security: Option<ClusterSecurity>,
+    pub(super) security: Option<ClusterSecrets>,
     pub(super) config: ClusterConfig,
-    pub(super) faults: Mutex<FaultState>,
-    pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerSlot>>,
+    pub(super) faults: Mutex<LiveFaultState>,
+    pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerHandle>>,
     /// The processes of clients. Locked while all brokers are asked for snapshots.
-    pub(super) client_processes: Mutex<ClientProcesses>,
+    pub(super) client_processes: Mutex<ClientProcessResolver>,
     /// How many other programs were connected then.
     pub(super) external_clients: AtomicUsize,
     /// The thread that does that regularly, while a caller needs it.
     pub(super) observer_thread: Mutex<Weak<ObserverThread>>,
     /// Held while a broker is added: its id is the next one.
-    adding: Mutex<()>,
+    add_broker_lock: Mutex<()>,
     /// The cluster's own clients.
     pub(super) workload: Workload,
-    roster: Mutex<ClusterRoster>,
+    manifest: Mutex<ClusterManifest>,
     rng: Mutex<Prng>,
     runtime: tokio::runtime::Runtime,
     ticker: Mutex<Option<JoinHandle<()>>>,
@@ -116,29 +116,29 @@ impl Supervisor {
     ///
     /// # Errors
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
-    pub fn start(options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, StartError> {
+    pub fn start(options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, ClusterStartError> {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
-        let roster = ClusterRoster::open(data.folder(), keeps_files, &options, &mut rng)?;
+        let manifest = ClusterManifest::open(data.folder(), keeps_files, &options, &mut rng)?;
         // Without the id, the cluster is still found by its folder.
-        let _ = data.record_cluster_id(roster.cluster_id());
-        let mut config = cluster_config(&options, &roster)?;
-        let security = ClusterSecurity::open(data.folder(), &options).map_err(StartError::Security)?;
-        let token_key = security.as_ref().and_then(ClusterSecurity::token_key);
+        let _ = data.record_cluster_id(manifest.cluster_id());
+        let mut config = cluster_config(&options, &manifest)?;
+        let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
+        let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
         config.clients.jwt_validator = jwks::load(&config)?;
         config.clients.random_key = login::random_key();
-        let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecurity::authority));
-        let (listeners, reserved_ports) = bind_all(&options, &roster, &extra_listeners)?;
+        let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecrets::authority));
+        let (listeners, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("sockets")
             .enable_all()
             .build()?;
         let min_session_timeout_ms = config.group_min_session_timeout_ms;
-        let observer = Observer::new(observer_setup(&options, &config));
-        let host = Arc::new(BrokerHost::new(rng.fork("links"), observer));
+        let observer = Observer::new(observer_config(&options, &config));
+        let host = Arc::new(LiveHostState::new(rng.fork("links"), observer));
         host.clock.set_speed(options.speed.permille);
         let supervisor = Arc::new(Supervisor {
             host,
@@ -148,9 +148,9 @@ impl Supervisor {
             client_processes: Mutex::default(),
             external_clients: AtomicUsize::new(0),
             observer_thread: Mutex::default(),
-            adding: Mutex::default(),
+            add_broker_lock: Mutex::default(),
             workload: Workload::new(runtime.handle().clone(), "", min_session_timeout_ms),
-            roster: Mutex::new(roster),
+            manifest: Mutex::new(manifest),
             rng: Mutex::new(rng),
             runtime,
             ticker: Mutex::default(),
@@ -162,26 +162,26 @@ impl Supervisor {
             extra_listeners,
             security,
         });
-        supervisor.start_ticking()?;
-        let members = supervisor.roster().members().to_vec();
+        supervisor.start_ticker()?;
+        let members = supervisor.manifest().members().to_vec();
         for (member, ports) in members.into_iter().zip(listeners) {
-            supervisor.add_slot(member, ports)?;
+            supervisor.add_broker_handle(member, ports)?;
         }
         supervisor.publish_addresses();
-        supervisor.write_client_configs().map_err(StartError::Security)?;
+        supervisor.write_client_configs().map_err(ClusterStartError::Security)?;
         Ok(supervisor)
     }
 
-    pub(super) fn slots(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerSlot>> {
+    pub(super) fn slots(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn faults(&self) -> MutexGuard<'_, FaultState> {
+    pub(super) fn faults(&self) -> MutexGuard<'_, LiveFaultState> {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn roster(&self) -> MutexGuard<'_, ClusterRoster> {
-        self.roster.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn manifest(&self) -> MutexGuard<'_, ClusterManifest> {
+        self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The cluster's data folder.
@@ -189,7 +189,7 @@ impl Supervisor {
         &self.data
     }
 
-    fn start_ticking(self: &Arc<Self>) -> io::Result<()> {
+    fn start_ticker(self: &Arc<Self>) -> io::Result<()> {
         let weak = Arc::downgrade(self);
         let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
             while let Some(supervisor) = weak.upgrade() {
@@ -211,46 +211,46 @@ impl Supervisor {
     }
 
     /// Adds a broker with bound ports to this host, and starts it.
-    fn add_slot(&self, mut member: RosterEntry, ports: BoundPorts) -> io::Result<()> {
+    fn add_broker_handle(&self, mut member: ManifestBroker, ports: BrokerSockets) -> io::Result<()> {
         let address = ports.first.local_addr()?;
         member.port = address.port();
-        self.roster().set_port(member.id, member.port);
+        self.manifest().set_port(member.id, member.port);
         let limit = self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)));
-        let slot = BrokerSlot {
+        let slot = BrokerHandle {
             address,
             status: Arc::default(),
             mailbox: Arc::default(),
             service: None,
             thread: None,
             memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: SequenceCounters::default(),
+            seqs: BrokerSeqCounters::default(),
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
             member,
         };
         let id = slot.member.id;
-        self.host.watch().observer.add_broker(id, slot.address.port());
+        self.host.live_observer().observer.add_broker(id, slot.address.port());
         let mut slots = self.slots();
         slots.insert(id, slot);
         self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
     }
 
     /// Starts a broker's thread.
-    fn spawn_broker(&self, slot: &mut BrokerSlot, ports: BoundPorts) -> io::Result<()> {
+    fn spawn_broker(&self, slot: &mut BrokerHandle, ports: BrokerSockets) -> io::Result<()> {
         let id = slot.member.id;
         let cause = self.host.emit(HostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_splitter(&self.config);
-        let link = Arc::new(ClientLink::new(Arc::clone(&self.host), id));
+        let link = Arc::new(ClientLinkFaults::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
-        let idle_max = idle_max(&self.config);
-        let service = Arc::new(Service::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_max));
-        service.gate.set_closed(self.host.clock.is_paused());
+        let idle_limit = idle_timeout(&self.config);
+        let service = Arc::new(SocketServer::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_limit));
+        service.read_gate.set_closed(self.host.clock.is_paused());
         slot.service = Some(Arc::clone(&service));
         slot.since = self.host.clock.now();
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
-        let setup = BrokerSetup {
+        let setup = BrokerThreadSetup {
             config: self.broker_config(&slot.member, &mut rng),
             location: match slot.memory.take() {
                 Some(store) => StoreLocation::Memory(Box::new(store)),
@@ -264,7 +264,7 @@ impl Supervisor {
             seqs: slot.seqs.clone(),
             rng: rng.fork("broker"),
             skew_ms: Arc::clone(&slot.skew_ms),
-            disk: self.faults().disk_of(id),
+            disk: self.faults().disk_faults(id),
             cause: Some(cause),
         };
         drop(rng);
@@ -282,7 +282,7 @@ impl Supervisor {
                     }
                 }
             });
-            status.set_phase(BrokerPhase::Ended(end.how.clone()));
+            status.set_phase(BrokerThreadPhase::Ended(end.reason.clone()));
             host.history.mark_changed();
             end
         })?;
@@ -315,12 +315,12 @@ impl Supervisor {
 
     fn publish_addresses(&self) {
         let servers = self.bootstrap_servers();
-        self.host.watch().observer.set_bootstrap_servers(servers);
+        self.host.live_observer().observer.set_bootstrap_servers(servers);
         self.workload.set_bootstrap_servers(&self.internal_servers());
     }
 
-    fn broker_config(&self, member: &RosterEntry, rng: &mut Prng) -> BrokerConfig {
-        let roster = self.roster();
+    fn broker_config(&self, member: &ManifestBroker, rng: &mut Prng) -> BrokerConfig {
+        let manifest = self.manifest();
         BrokerConfig {
             broker: member.id,
             directory: member.directory,
@@ -328,7 +328,7 @@ impl Supervisor {
             host: self.options.advertised_host(),
             port: member.port,
             rack: member.rack.clone(),
-            initial_voters: roster.voters().clone(),
+            initial_voters: manifest.voters().clone(),
             cluster: self.config.clone(),
         }
     }
@@ -338,18 +338,18 @@ impl Supervisor {
     }
 
     /// Waits for a thread that ends, and keeps what it returns.
-    fn join_thread(&self, slot: &mut BrokerSlot) {
+    fn join_thread(&self, slot: &mut BrokerHandle) {
         let Some(thread) = slot.thread.take() else { return };
         match thread.join() {
-            Ok(BrokerExit { memory, seqs, logs, how }) => {
+            Ok(BrokerThreadResult { memory, seqs, logs, reason }) => {
                 slot.memory = memory;
                 slot.seqs = seqs;
                 slot.logs = logs.into();
-                slot.status.set_phase(BrokerPhase::Ended(how));
+                slot.status.set_phase(BrokerThreadPhase::Ended(reason));
             }
             Err(_) => {
                 let message = "its thread ended without a word".to_owned();
-                slot.status.set_phase(BrokerPhase::Ended(ExitReason::Crashed { message }));
+                slot.status.set_phase(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }));
             }
         }
         slot.since = self.host.clock.now();
@@ -358,34 +358,34 @@ impl Supervisor {
 
     /// Ends a broker as `kill -9` does. False if it is down.
     pub fn kill(&self, id: BrokerId) -> bool {
-        self.terminate(id, ExitMode::Kill, ExitReason::Killed)
+        self.terminate(id, BrokerExitMode::Kill, BrokerExitReason::Killed)
     }
 
     /// Simulates a power loss. False if the broker is down.
     pub fn power_loss(&self, id: BrokerId) -> bool {
-        self.terminate(id, ExitMode::PowerLoss, ExitReason::PowerLost)
+        self.terminate(id, BrokerExitMode::PowerLoss, BrokerExitReason::PowerLost)
     }
 
-    fn terminate(&self, id: BrokerId, end: ExitMode, how: ExitReason) -> bool {
+    fn terminate(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
         let mut slots = self.slots();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
-        let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, how });
+        let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
-            match end {
-                ExitMode::Kill => service.shut(true),
-                ExitMode::PowerLoss => service.fall_silent(),
-                ExitMode::Close => service.shut(false),
+            match mode {
+                BrokerExitMode::Kill => service.shut_down(true),
+                BrokerExitMode::PowerLoss => service.stop_io(),
+                BrokerExitMode::Close => service.shut_down(false),
             }
         }
-        self.host.remove_broker(id, end != ExitMode::PowerLoss, Some(cause));
-        slot.mailbox.send_control(ControlMessage::Exit(end));
+        self.host.remove_broker(id, mode != BrokerExitMode::PowerLoss, Some(cause));
+        slot.mailbox.send_control(BrokerControl::Exit(mode));
         self.join_thread(slot);
         slot.status.set_suspended(false);
         true
     }
 
     /// Stops a broker by a controlled shutdown, and returns when it has ended. False if it is down.
-    pub fn stop(&self, id: BrokerId) -> bool {
+    pub fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
             let slots = self.slots();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
@@ -393,8 +393,8 @@ impl Supervisor {
             slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
-        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerPhase::Ended(_))) {
-            return self.terminate(id, ExitMode::Close, ExitReason::Stopped);
+        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadPhase::Ended(_))) {
+            return self.terminate(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
         if let Some(slot) = self.slots().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
@@ -412,7 +412,7 @@ impl Supervisor {
         slot.status.set_suspended(true);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
-            service.gate.set_closed(true);
+            service.read_gate.set_closed(true);
         }
         slot.mailbox.set_suspended(true);
         self.host.emit(HostEvent::Suspended { broker: id });
@@ -429,7 +429,7 @@ impl Supervisor {
         slot.status.set_suspended(false);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
-            service.gate.set_closed(self.host.clock.is_paused());
+            service.read_gate.set_closed(self.host.clock.is_paused());
         }
         slot.mailbox.set_suspended(false);
         true
@@ -439,21 +439,21 @@ impl Supervisor {
     ///
     /// # Errors
     /// If its port was taken meanwhile.
-    pub fn restart(&self, id: BrokerId) -> Result<bool, StartError> {
+    pub fn restart(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.slots();
         let port_count = slots.len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
             // Clients of a machine without power see the reset when the machine is back.
-            service.shut(true);
-            service.gate.set_closed(false);
+            service.shut_down(true);
+            service.read_gate.set_closed(false);
             service.await_closed();
         }
         let address = slot.address;
         let first = ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
         let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
-        self.spawn_broker(slot, BoundPorts { first, others })?;
+        self.spawn_broker(slot, BrokerSockets { first, others })?;
         Ok(true)
     }
 
@@ -472,7 +472,7 @@ impl Supervisor {
         };
         self.join_thread(slot);
         let directory = self.random_directory_id();
-        self.roster().replace_disk(id, directory).map_err(io::Error::other)?;
+        self.manifest().replace_disk(id, directory).map_err(io::Error::other)?;
         if let Some(memory) = &mut slot.memory {
             *memory = MemoryStore::new(memory.limit_bytes());
         }
@@ -486,14 +486,14 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there are as many as there can be, or no port is free.
-    pub fn add_broker(&self) -> Result<BrokerId, StartError> {
-        let _one_at_a_time = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
+    pub fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
+        let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let last = self.slots().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
         let id = BrokerId(last_id.0 + 1);
         if self.slots().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
-            return Err(StartError::Thread(io::Error::other(reason)));
+            return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
         let next_port = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
         let mut address = SocketAddr::new(self.options.listen, next_port);
@@ -503,11 +503,12 @@ impl Supervisor {
         }
         let first = ports::bind(address).or_else(|_| ports::bind(SocketAddr::new(self.options.listen, 0)))?;
         let directory = self.random_directory_id();
-        let ports = BoundPorts { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
-        let rack = Racks::least_used(self.roster().members().iter().map(|member| member.rack.as_ref()));
-        let member = RosterEntry { id, port: ports.first.local_addr()?.port(), directory, rack };
-        self.roster().add(member.clone())?;
-        self.add_slot(member, ports)?;
+        let ports =
+            BrokerSockets { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
+        let rack = Racks::least_used(self.manifest().members().iter().map(|member| member.rack.as_ref()));
+        let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
+        self.manifest().add(member.clone())?;
+        self.add_broker_handle(member, ports)?;
         self.publish_addresses();
         Ok(id)
     }
@@ -516,21 +517,21 @@ impl Supervisor {
     ///
     /// # Errors
     /// If the files cannot be removed.
-    pub fn remove_broker(&self, id: BrokerId) -> Result<bool, StartError> {
+    pub fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
         let mut slots = self.slots();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
-            service.shut(true);
+            service.shut_down(true);
             // The next broker may get its port.
             service.await_closed();
         }
         slots.remove(&id);
         let directory = self.random_directory_id();
-        self.roster().replace_disk(id, directory)?;
+        self.manifest().replace_disk(id, directory)?;
         drop(slots);
-        self.roster().remove(id)?;
-        self.host.watch().observer.remove_broker(id);
+        self.manifest().remove(id)?;
+        self.host.live_observer().observer.remove_broker(id);
         self.publish_addresses();
         self.host.history.mark_changed();
         Ok(true)
@@ -542,9 +543,9 @@ impl Supervisor {
             return false;
         }
         for slot in self.slots().values() {
-            let silent = matches!(slot.status.phase(), BrokerPhase::Ended(_)) || slot.status.is_suspended();
+            let silent = matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
-                service.gate.set_closed(is_paused);
+                service.read_gate.set_closed(is_paused);
             }
         }
         self.host.emit(HostEvent::Paused { is_paused });
@@ -557,14 +558,14 @@ impl Supervisor {
     fn wake_all(&self) {
         self.host.wake_all();
         for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
-            service.poke();
+            service.wake_writers();
         }
     }
 
     /// Adapts the cluster's own loads to its time.
     fn update_workload_speed(&self) {
         let clock = &self.host.clock;
-        self.workload.set_speed(if clock.is_paused() { 0 } else { clock.speed_permille() });
+        self.workload.set_clock_speed(if clock.is_paused() { 0 } else { clock.speed_permille() });
     }
 
     /// Sets the speed of time, in thousandths.
@@ -576,15 +577,15 @@ impl Supervisor {
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn snapshots(&self, scopes: &BTreeMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
+    pub(super) fn broker_snapshots(&self, scopes: &BTreeMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
         let receivers: Vec<Receiver<BrokerSnapshot>> = self
             .slots()
             .iter()
-            .filter(|(_, slot)| slot.status.phase() == BrokerPhase::Running)
+            .filter(|(_, slot)| slot.status.phase() == BrokerThreadPhase::Running)
             .filter_map(|(id, slot)| {
                 let (reply, receiver) = channel();
                 let scope = scopes.get(id).cloned().unwrap_or_default();
-                slot.mailbox.send_control(ControlMessage::Snapshot { scope, reply }).then_some(receiver)
+                slot.mailbox.send_control(BrokerControl::Snapshot { scope, reply }).then_some(receiver)
             })
             .collect();
         let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
@@ -620,14 +621,14 @@ impl Supervisor {
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.slots().values() {
-            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
+            slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
         }
         for slot in self.slots().values_mut() {
             // It may have started since.
-            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
+            slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
             self.join_thread(slot);
             if let Some(service) = slot.service.take() {
-                service.shut(false);
+                service.shut_down(false);
             }
         }
         *self.ticker_stop.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
@@ -651,19 +652,19 @@ impl Drop for Supervisor {
     }
 }
 
-pub(super) fn is_alive(slot: &BrokerSlot) -> bool {
-    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerPhase::Ended(_))
+pub(super) fn is_alive(slot: &BrokerHandle) -> bool {
+    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadPhase::Ended(_))
 }
 
 /// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
-fn bind_all(
+fn bind_all_ports(
     options: &ClusterOptions,
-    roster: &ClusterRoster,
+    manifest: &ClusterManifest,
     extra_listeners: &[Arc<ExtraListener>],
-) -> Result<(Vec<BoundPorts>, Vec<ports::ReservedPort>), StartError> {
-    let port_count = roster.members().len();
+) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
+    let port_count = manifest.members().len();
     let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
-    for member in roster.members() {
+    for member in manifest.members() {
         let mut address = SocketAddr::new(options.listen, member.port);
         if options.first_port == 0
             && let Some(port) = ports::reserve_port(address)
@@ -679,29 +680,30 @@ fn bind_all(
             bound => bound,
         };
         let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
-        listeners.push(BoundPorts { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
+        listeners
+            .push(BrokerSockets { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
     }
     Ok((listeners, reserved_ports))
 }
 
-fn cluster_config(options: &ClusterOptions, roster: &ClusterRoster) -> Result<ClusterConfig, StartError> {
-    let mut config = ClusterConfig::preset(options.timing, roster.cluster_id(), roster.members().len());
-    let secured = if options.is_secure { &SECURED[..] } else { &[] };
-    let secured = secured.iter().map(|(key, value)| Setting { key: (*key).to_owned(), value: (*value).to_owned() });
-    (config.streams.is_on, config.log_dirs) = (true, roster.log_dirs());
+fn cluster_config(options: &ClusterOptions, manifest: &ClusterManifest) -> Result<ClusterConfig, ClusterStartError> {
+    let mut config = ClusterConfig::preset(options.timing, manifest.cluster_id(), manifest.members().len());
+    let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
+    let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
+    (config.streams.is_on, config.log_dirs) = (true, manifest.log_dirs());
     // With racks, consumers read from the replica in theirs.
-    config.clients.selects_by_rack = roster.members().iter().any(|member| member.rack.is_some());
+    config.clients.selects_by_rack = manifest.members().iter().any(|member| member.rack.is_some());
     for setting in secured.chain(options.settings.iter().cloned()) {
         set_static(&mut config, &setting.key, &setting.value)
-            .map_err(|error| StartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
+            .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
-    add_plain_super_user(options, &mut config.access.super_users).map_err(StartError::Settings)?;
-    validate_timeouts(&config).map_err(|error| StartError::Settings(error.to_string()))?;
+    add_plain_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
+    validate_timeouts(&config).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
     Ok(config)
 }
 
-fn observer_setup(options: &ClusterOptions, config: &ClusterConfig) -> ObserverConfig {
-    let can = Capabilities {
+fn observer_config(options: &ClusterOptions, config: &ClusterConfig) -> ObserverConfig {
+    let capabilities = HostCapabilities {
         pause: true,
         slow: true,
         recall: true,
@@ -709,17 +711,17 @@ fn observer_setup(options: &ClusterOptions, config: &ClusterConfig) -> ObserverC
         demo: true,
         sql: true,
         secure: options.is_secure || !options.listeners.is_empty(),
-        ..Capabilities::default()
+        ..HostCapabilities::default()
     };
     let quit_loses = match (options.durability, &options.data_location) {
         (Durability::Memory, _) => Some("The records of this run are in memory only.".to_owned()),
-        (_, DataLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
+        (_, DataDirLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
         _ => None,
     };
     ObserverConfig {
         name: "local".to_owned(),
         bootstrap_servers: String::new(),
-        can,
+        can: capabilities,
         quit_loses,
         utc_offset_s: 0,
         cluster: config.clone(),
@@ -728,7 +730,7 @@ fn observer_setup(options: &ClusterOptions, config: &ClusterConfig) -> ObserverC
 }
 
 /// `connections.max.idle.ms`: ten minutes by default, and no limit if it is negative.
-fn idle_max(config: &ClusterConfig) -> Option<Duration> {
+fn idle_timeout(config: &ClusterConfig) -> Option<Duration> {
     let set = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
     u64::try_from(set.unwrap_or(IDLE_MAX_MS)).ok().map(|idle_max_ms| Duration::from_millis(idle_max_ms.max(1)))
 }
@@ -742,13 +744,13 @@ fn bind_extra_listeners(
     extra_listeners: &[Arc<ExtraListener>],
     listen: IpAddr,
     broker: BrokerId,
-) -> Result<Vec<(TcpListener, ListenerEndpoint)>, StartError> {
+) -> Result<Vec<(TcpListener, BrokerListener)>, ClusterStartError> {
     extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.endpoint(broker)))).collect()
 }
 
-fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> StartError {
+fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> ClusterStartError {
     if error.kind() != io::ErrorKind::AddrInUse {
-        return StartError::Listen { address, error };
+        return ClusterStartError::Listen { address, error };
     }
     let count = u16::try_from(port_count).unwrap_or(1);
     let is_free = |first: &u16| {
@@ -757,5 +759,5 @@ fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: i
     };
     // In steps of ten: easy to remember and to type.
     let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
-    StartError::PortInUse { broker, address, port_count, free }
+    ClusterStartError::PortInUse { broker, address, port_count, free }
 }

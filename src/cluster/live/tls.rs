@@ -58,7 +58,7 @@ impl TlsSession {
     /// Decrypts input into a buffer. `Ok(0)`: the client has ended; `WouldBlock`: no data for the broker has arrived yet.
     ///
     /// # Errors
-    /// Of the socket; `InvalidData` with the reason in words if the client breaks TLS' rules or does not accept ours.
+    /// Of the socket; `InvalidData` with a description if the client breaks TLS' rules or does not accept ours.
     pub fn try_read(&self, stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
         READ_BUFFER.with_borrow_mut(|input| {
             input.resize(READ_BYTES, 0);
@@ -76,10 +76,10 @@ impl TlsSession {
         })
     }
 
-    /// Encrypts as much as there is room for, and writes what the socket takes. Returns how much was encrypted.
+    /// Encrypts as much as its buffer holds, and writes what the socket takes. Returns how much was encrypted.
     ///
     /// # Errors
-    /// Of the socket; `WouldBlock` if there was no room.
+    /// Of the socket; `WouldBlock` if the buffer is full.
     pub fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
         let mut session = self.lock();
         let encrypted = session.writer().write_vectored(pieces)?;
@@ -156,7 +156,7 @@ fn flush_tls(session: &mut ServerConnection, stream: &TcpStream) -> io::Result<b
     Ok(true)
 }
 
-/// The error in words, for the user.
+/// Describes a TLS error for the user.
 fn describe_tls_error(error: &Error) -> String {
     match error {
         Error::AlertReceived(alert) => match alert {
@@ -169,7 +169,7 @@ fn describe_tls_error(error: &Error) -> String {
             format!("it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}")
         }
         Error::InvalidCertificate(reason) => {
-            x509::unsupported(reason).unwrap_or_else(|| format!("its certificate is not accepted ({reason})"))
+            x509::explain_unsupported(reason).unwrap_or_else(|| format!("its certificate is not accepted ({reason})"))
         }
         error => format!("TLS failed: {error}"),
     }

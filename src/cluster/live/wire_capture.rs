@@ -11,43 +11,45 @@
 
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::messages::{MessageBody, MessageKey, MessageOutline, MessageRing, MessageRole};
-use kafkarium_observer::view::{WireEnd, WireRequest, WireView};
+use kafkarium_observer::messages::{
+    CapturedBody, InFlightMessageKey, MessageCaptureRing, MessageMetadata, RpcDirection,
+};
+use kafkarium_observer::view::{MessageEndpoint, MessagesView, MessagesViewRequest};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
 
-/// The most notes of a broker between two reads.
+/// The most events of a broker between two reads.
 const QUEUE_MAX: usize = 1_024;
-/// A message with more bytes of records than this is noted without its contents.
+/// A message with more bytes of records than this is captured without its contents.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
-enum CaptureKind {
-    Sent(WireEnd, WireEnd, Box<MessageBody>),
+enum CaptureEventKind {
+    Sent(MessageEndpoint, MessageEndpoint, Box<CapturedBody>),
     Held,
     Arrived,
     Lost(&'static str),
 }
 
-struct CaptureEvent {
+struct WireCaptureEvent {
     at: Instant,
-    key: MessageKey,
-    kind: CaptureKind,
+    key: InFlightMessageKey,
+    kind: CaptureEventKind,
 }
 
 #[derive(Default)]
-struct CaptureQueue {
-    events: Mutex<VecDeque<CaptureEvent>>,
+struct WireCaptureQueue {
+    events: Mutex<VecDeque<WireCaptureEvent>>,
     lost: AtomicU64,
 }
 
-impl CaptureQueue {
-    fn push(&self, event: CaptureEvent) {
+impl WireCaptureQueue {
+    fn push(&self, event: WireCaptureEvent) {
         let mut events = match self.events.try_lock() {
             Ok(events) => events,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
@@ -64,12 +66,12 @@ impl CaptureQueue {
     }
 }
 
-/// The messages in view, and notes that still wait for others.
+/// The messages in view, and events that still wait for their message.
 #[derive(Default)]
 struct CapturedMessages {
-    ring: MessageRing,
-    /// Notes about messages that are not known yet. Each is kept once.
-    early: Vec<CaptureEvent>,
+    ring: MessageCaptureRing,
+    /// Events about messages that are not known yet. Each is kept once.
+    unmatched: Vec<WireCaptureEvent>,
     lost: u64,
 }
 
@@ -77,7 +79,7 @@ struct CapturedMessages {
 #[derive(Default)]
 pub struct WireRecorder {
     watchers: AtomicU32,
-    queues: RwLock<BTreeMap<BrokerId, Arc<CaptureQueue>>>,
+    queues: RwLock<BTreeMap<BrokerId, Arc<WireCaptureQueue>>>,
     captured: Mutex<CapturedMessages>,
 }
 
@@ -105,7 +107,7 @@ impl WireRecorder {
         }
     }
 
-    fn push(&self, broker: BrokerId, event: CaptureEvent) {
+    fn push(&self, broker: BrokerId, event: WireCaptureEvent) {
         let queue = self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&broker).cloned();
         let queue = queue.unwrap_or_else(|| {
             let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
@@ -115,28 +117,28 @@ impl WireRecorder {
     }
 
     /// A broker sends a message to another. Call only while [`WireRecorder::is_enabled`].
-    pub fn peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+    pub fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
         let body = match estimated_size(message) {
-            0..=BODY_BYTES_MAX_U64 => MessageBody::Peer(message.clone()),
-            size => MessageBody::Outline(MessageOutline::from_peer(message, size)),
+            0..=BODY_BYTES_MAX_U64 => CapturedBody::Peer(message.clone()),
+            size => CapturedBody::Outline(MessageMetadata::from_peer(message, size)),
         };
-        let kind = CaptureKind::Sent(WireEnd::Broker(from), WireEnd::Broker(to), Box::new(body));
-        self.push(from, CaptureEvent { at, key: peer_key(from, to, message), kind });
+        let kind = CaptureEventKind::Sent(MessageEndpoint::Broker(from), MessageEndpoint::Broker(to), Box::new(body));
+        self.push(from, WireCaptureEvent { at, key: peer_key(from, to, message), kind });
     }
 
     /// A broker's message is lost.
-    pub fn peer_lost(&self, at: Instant, from: BrokerId, key: MessageKey, reason: &'static str) {
-        self.push(from, CaptureEvent { at, key, kind: CaptureKind::Lost(reason) });
+    pub fn record_peer_lost(&self, at: Instant, from: BrokerId, key: InFlightMessageKey, reason: &'static str) {
+        self.push(from, WireCaptureEvent { at, key, kind: CaptureEventKind::Lost(reason) });
     }
 
     /// A link holds a broker's message.
-    pub fn peer_held(&self, at: Instant, from: BrokerId, key: MessageKey) {
-        self.push(from, CaptureEvent { at, key, kind: CaptureKind::Held });
+    pub fn record_peer_held(&self, at: Instant, from: BrokerId, key: InFlightMessageKey) {
+        self.push(from, WireCaptureEvent { at, key, kind: CaptureEventKind::Held });
     }
 
     /// A broker receives a message of another one.
-    pub fn peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
-        self.push(to, CaptureEvent { at, key: peer_key(from, to, message), kind: CaptureKind::Arrived });
+    pub fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+        self.push(to, WireCaptureEvent { at, key: peer_key(from, to, message), kind: CaptureEventKind::Arrived });
     }
 
     /// A broker receives a client's request, or it is lost.
@@ -149,18 +151,19 @@ impl WireRecorder {
         is_lost: bool,
     ) {
         let CapturedRequest { header, request } = captured;
-        let key = client_key(connection, header, MessageRole::Request);
+        let key = client_key(connection, header, RpcDirection::Request);
         let bytes = request_record_bytes(request);
         let body = match bytes {
-            0..=BODY_BYTES_MAX => MessageBody::Request(header.clone(), request.clone()),
-            _ => MessageBody::Outline(MessageOutline::from_client(header, false, bytes)),
+            0..=BODY_BYTES_MAX => CapturedBody::Request(header.clone(), request.clone()),
+            _ => CapturedBody::Outline(MessageMetadata::from_client(header, false, bytes)),
         };
-        let kind = CaptureKind::Sent(client_end(connection, header), WireEnd::Broker(broker), Box::new(body));
-        self.push(broker, CaptureEvent { at, key, kind });
-        self.push(broker, CaptureEvent { at, key, kind: delivery_kind(is_lost) });
+        let kind =
+            CaptureEventKind::Sent(client_end(connection, header), MessageEndpoint::Broker(broker), Box::new(body));
+        self.push(broker, WireCaptureEvent { at, key, kind });
+        self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
 
-    /// A broker answers a client, or its answer is lost.
+    /// A broker responds to a client, or its response is lost.
     pub fn record_response(
         &self,
         at: Instant,
@@ -170,38 +173,45 @@ impl WireRecorder {
         is_lost: bool,
     ) {
         let CapturedResponse { header, response } = captured;
-        let key = client_key(connection, header, MessageRole::Response);
+        let key = client_key(connection, header, RpcDirection::Response);
         let bytes = response_record_bytes(response);
         let body = match bytes {
-            0..=BODY_BYTES_MAX => MessageBody::Response(header.clone(), response.clone()),
-            _ => MessageBody::Outline(MessageOutline::from_client(header, true, bytes)),
+            0..=BODY_BYTES_MAX => CapturedBody::Response(header.clone(), response.clone()),
+            _ => CapturedBody::Outline(MessageMetadata::from_client(header, true, bytes)),
         };
-        let kind = CaptureKind::Sent(WireEnd::Broker(broker), client_end(connection, header), Box::new(body));
-        self.push(broker, CaptureEvent { at, key, kind });
-        self.push(broker, CaptureEvent { at, key, kind: delivery_kind(is_lost) });
+        let kind =
+            CaptureEventKind::Sent(MessageEndpoint::Broker(broker), client_end(connection, header), Box::new(body));
+        self.push(broker, WireCaptureEvent { at, key, kind });
+        self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
 
     /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
-    pub fn view(&self, request: &WireRequest, now: Instant, is_paused: bool, running: &BTreeSet<BrokerId>) -> WireView {
-        let queues: Vec<Arc<CaptureQueue>> =
+    pub fn view(
+        &self,
+        request: &MessagesViewRequest,
+        now: Instant,
+        is_paused: bool,
+        running: &BTreeSet<BrokerId>,
+    ) -> MessagesView {
+        let queues: Vec<Arc<WireCaptureQueue>> =
             self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let mut captured = self.captured();
-        let mut events = std::mem::take(&mut captured.early);
+        let mut events = std::mem::take(&mut captured.unmatched);
         let known = events.len();
         for queue in &queues {
             captured.lost += queue.lost.swap(0, Ordering::Relaxed);
             events.append(&mut drain_queue(queue).into());
         }
-        let mut numbered: Vec<(bool, CaptureEvent)> =
+        let mut numbered: Vec<(bool, WireCaptureEvent)> =
             events.into_iter().enumerate().map(|(number, event)| (number < known, event)).collect();
         // A message is sent before it arrives.
-        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureKind::Sent(..))));
+        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureEventKind::Sent(..))));
         for (is_old, event) in numbered {
             if let Some(early) = captured.apply(event).filter(|_| !is_old) {
-                captured.early.push(early);
+                captured.unmatched.push(early);
             }
         }
-        captured.ring.drop_in_flight(now, |to| matches!(to, WireEnd::Broker(id) if !running.contains(id)));
+        captured.ring.drop_in_flight(now, |to| matches!(to, MessageEndpoint::Broker(id) if !running.contains(id)));
         let mut view = captured.ring.view(request, is_paused);
         (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
         view
@@ -210,26 +220,26 @@ impl WireRecorder {
 
 const BODY_BYTES_MAX_U64: u64 = BODY_BYTES_MAX as u64;
 
-/// Takes all notes of a queue.
-fn drain_queue(queue: &CaptureQueue) -> VecDeque<CaptureEvent> {
+/// Takes all events of a queue.
+fn drain_queue(queue: &WireCaptureQueue) -> VecDeque<WireCaptureEvent> {
     let empty = VecDeque::with_capacity(QUEUE_MAX);
     std::mem::replace(&mut *queue.events.lock().unwrap_or_else(PoisonError::into_inner), empty)
 }
 
 impl CapturedMessages {
-    /// Takes in a note, or returns it if its message is not known.
-    fn apply(&mut self, event: CaptureEvent) -> Option<CaptureEvent> {
-        let CaptureEvent { at, key, kind } = event;
+    /// Applies an event, or returns it if its message is not known.
+    fn apply(&mut self, event: WireCaptureEvent) -> Option<WireCaptureEvent> {
+        let WireCaptureEvent { at, key, kind } = event;
         let is_known = match kind {
-            CaptureKind::Sent(from, to, body) => {
+            CaptureEventKind::Sent(from, to, body) => {
                 self.ring.record_sent(at, key, from, to, *body);
                 return None;
             }
-            CaptureKind::Held => self.ring.record_held(key),
-            CaptureKind::Arrived => self.ring.record_delivered(key, at),
-            CaptureKind::Lost(reason) => self.ring.record_dropped(key, at, reason),
+            CaptureEventKind::Held => self.ring.record_held(key),
+            CaptureEventKind::Arrived => self.ring.record_delivered(key, at),
+            CaptureEventKind::Lost(reason) => self.ring.record_dropped(key, at, reason),
         };
-        (!is_known).then_some(CaptureEvent { at, key, kind })
+        (!is_known).then_some(WireCaptureEvent { at, key, kind })
     }
 }
 
@@ -249,25 +259,28 @@ pub struct CapturedResponse<'a> {
 }
 
 /// Names a message between brokers.
-pub fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> MessageKey {
-    let direction =
-        if matches!(message.body, PeerBody::Response(_)) { MessageRole::Response } else { MessageRole::Request };
-    MessageKey::Peer(from, to, message.correlation_id, direction)
+pub fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+    let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
+        RpcDirection::Response
+    } else {
+        RpcDirection::Request
+    };
+    InFlightMessageKey::Peer(from, to, message.correlation_id, direction)
 }
 
-fn client_key(connection: ConnectionId, header: &RequestHeader, direction: MessageRole) -> MessageKey {
-    MessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
+fn client_key(connection: ConnectionId, header: &RequestHeader, direction: RpcDirection) -> InFlightMessageKey {
+    InFlightMessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
 }
 
-fn client_end(connection: ConnectionId, header: &RequestHeader) -> WireEnd {
-    WireEnd::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
+fn client_end(connection: ConnectionId, header: &RequestHeader) -> MessageEndpoint {
+    MessageEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
         Some(name) => name.into(),
         None => format!("client {}", connection.0).into(),
     })
 }
 
-fn delivery_kind(is_lost: bool) -> CaptureKind {
-    if is_lost { CaptureKind::Lost("dropped") } else { CaptureKind::Arrived }
+fn delivery_kind(is_lost: bool) -> CaptureEventKind {
+    if is_lost { CaptureEventKind::Lost("dropped") } else { CaptureEventKind::Arrived }
 }
 
 fn request_record_bytes(request: &Request) -> usize {
@@ -289,12 +302,12 @@ mod tests {
 
     fn message(number: u64) -> PeerMessage {
         let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) });
-        PeerMessage { correlation_id: number, cause: None, body: PeerBody::Request(request) }
+        PeerMessage { correlation_id: number, cause: None, body: PeerMessageBody::Request(request) }
     }
 
-    fn wire_view(recorder: &WireRecorder, running: &[i32]) -> WireView {
+    fn wire_view(recorder: &WireRecorder, running: &[i32]) -> MessagesView {
         let running = running.iter().map(|id| BrokerId(*id)).collect();
-        recorder.view(&WireRequest::default(), Instant::from_millis(5_000), false, &running)
+        recorder.view(&MessagesViewRequest::default(), Instant::from_millis(5_000), false, &running)
     }
 
     #[test]
@@ -302,10 +315,10 @@ mod tests {
         let recorder = WireRecorder::default();
         recorder.add_watcher();
         let (one, two) = (BrokerId(1), BrokerId(2));
-        recorder.peer_arrived(Instant::from_millis(2), one, two, &message(7));
+        recorder.record_peer_arrived(Instant::from_millis(2), one, two, &message(7));
         assert!(wire_view(&recorder, &[1, 2]).messages.is_empty());
-        recorder.peer_sent(Instant::from_millis(1), one, two, &message(7));
-        recorder.peer_sent(Instant::from_millis(3), one, two, &message(8));
+        recorder.record_peer_sent(Instant::from_millis(1), one, two, &message(7));
+        recorder.record_peer_sent(Instant::from_millis(3), one, two, &message(8));
         let view = wire_view(&recorder, &[1, 2]);
         let states: Vec<_> = view.messages.iter().map(|message| message.state.is_in_flight()).collect();
         assert_eq!((states, view.lost), (vec![false, true], 0));
@@ -322,7 +335,7 @@ mod tests {
         recorder.add_watcher();
         let count = QUEUE_MAX as u64 + 20;
         for number in 0..count {
-            recorder.peer_sent(Instant::from_millis(number), BrokerId(1), BrokerId(2), &message(number));
+            recorder.record_peer_sent(Instant::from_millis(number), BrokerId(1), BrokerId(2), &message(number));
         }
         let view = wire_view(&recorder, &[1, 2]);
         assert_eq!(view.lost, 20);

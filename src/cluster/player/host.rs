@@ -4,10 +4,10 @@
 //! Not here: the sequence of a lesson (`play`).
 
 use crate::sim::run::SimRun;
-use crate::sim::run::plan_file::PlanFile;
-use crate::sim::run::timeline::Timeline;
+use crate::sim::run::plan_file::FaultPlanFile;
+use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
-use kafkarium_command::{Command, Predicate, Reply};
+use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{Lesson, LessonLine};
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ pub trait LessonHost {
     /// How much time has passed since it began.
     fn elapsed(&self) -> Duration;
     /// Checks a predicate against the cluster's current state.
-    fn check(&mut self, claim: &Predicate) -> PredicateResult;
+    fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult;
     /// Whether a lesson always has exactly the same output on this host.
     fn is_deterministic(&self) -> bool {
         false
@@ -43,7 +43,7 @@ pub trait LessonHost {
         None
     }
     /// An independent copy of the cluster; `None` if this host cannot be copied.
-    fn fork(&self) -> Option<Timeline> {
+    fn fork(&self) -> Option<SimTimeline> {
         None
     }
 }
@@ -51,7 +51,7 @@ pub trait LessonHost {
 /// The simulated run in which a lesson starts.
 pub fn initial_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
-        Some(plan) => PlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
+        Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
         None => SimRun::interactive_with(lesson.seed, i32::from(lesson.brokers), |config| {
             for setting in &lesson.settings {
                 set_static(config, &setting.key, &setting.value).expect("settings that were read with their demo");
@@ -65,26 +65,26 @@ pub fn initial_run(lesson: &Lesson) -> SimRun {
 }
 
 /// The simulated cluster at the start of a lesson.
-pub fn initial_timeline(lesson: &Lesson) -> Timeline {
-    Timeline::new(initial_run(lesson))
+pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
+    SimTimeline::new(initial_run(lesson))
 }
 
-impl LessonHost for Timeline {
+impl LessonHost for SimTimeline {
     fn execute(&mut self, command: Command) -> Reply {
-        Timeline::execute(self, command)
+        SimTimeline::execute(self, command)
     }
 
     fn advance_time(&mut self, time: Duration) {
         let end = self.now() + time;
-        self.run_to_or_violation(end);
+        self.run_until_violation(end);
     }
 
     fn elapsed(&self) -> Duration {
         Duration::from_millis(self.now().as_millis())
     }
 
-    fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        claim.check(self.world() as &dyn ClusterQuery)
+    fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
+        predicate.check(self.world() as &dyn ClusterQuery)
     }
 
     fn is_deterministic(&self) -> bool {
@@ -92,10 +92,10 @@ impl LessonHost for Timeline {
     }
 
     fn violation(&self) -> Option<String> {
-        Timeline::violation(self).map(ToString::to_string)
+        SimTimeline::violation(self).map(ToString::to_string)
     }
 
-    fn fork(&self) -> Option<Timeline> {
+    fn fork(&self) -> Option<SimTimeline> {
         Some(self.clone())
     }
 }

@@ -6,14 +6,14 @@
 
 use crate::player::interactive_sim;
 use crate::sim::backend::SimBackend;
-use kafkarium_command::{Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply};
+use kafkarium_command::{Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect, ReadRequest,
-    RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+    ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, LessonAction, NewPassword, PredictedEffect,
+    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use serde_json::Value;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -28,13 +28,13 @@ pub struct LessonBackend<P> {
     has_switched: bool,
     replies: Vec<CommandReply>,
     /// The API of the user's cluster, and the API that programs currently use.
-    apis: Option<(Arc<dyn ClusterApi>, CurrentApi)>,
+    apis: Option<(Arc<dyn ClusterApi>, SwappableApi)>,
 }
 
-type CurrentApi = Arc<RwLock<Arc<dyn ClusterApi>>>;
+type SwappableApi = Arc<RwLock<Arc<dyn ClusterApi>>>;
 
 /// Forwards API calls to the cluster that the console shows.
-struct ForwardingApi(CurrentApi);
+struct ForwardingApi(SwappableApi);
 
 impl ForwardingApi {
     fn current(&self) -> Arc<dyn ClusterApi> {
@@ -96,11 +96,11 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
-        let mut stage = interactive_sim(lesson);
+        let mut sim = interactive_sim(lesson);
         if allows_changes {
-            stage.handle_lesson_action(&LessonAction::TryOut);
+            sim.handle_lesson_action(&LessonAction::TryOut);
         }
-        let lesson_sim = SimBackend::open(stage)?;
+        let lesson_sim = SimBackend::open(sim)?;
         self.base.set_sql_query(None);
         self.switch_api(Some(lesson_sim.api()));
         self.lesson_sim = Some(lesson_sim);
@@ -123,7 +123,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     }
 
     fn push_error_reply(&mut self, line: String, reason: String) {
-        let outcome = CommandOutcome::Failed { reason, next: String::new() };
+        let outcome = CommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(CommandReply { id: CommandId(0), line, outcome });
     }
 }
@@ -134,17 +134,17 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().view(request)
     }
 
-    fn changed(&mut self) -> ViewChange {
-        if self.has_switched { ViewChange::State } else { self.current_mut().changed() }
+    fn poll_change(&mut self) -> ViewChange {
+        if self.has_switched { ViewChange::State } else { self.current_mut().poll_change() }
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
         self.current_mut().submit(line)
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         let mut replies = std::mem::take(&mut self.replies);
-        replies.extend(self.current_mut().replies());
+        replies.extend(self.current_mut().take_replies());
         replies
     }
 
@@ -158,11 +158,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().predict_effect(line)
     }
 
-    fn undo_of(&self, line: &str) -> Option<String> {
-        self.current().undo_of(line)
+    fn undo_command(&self, line: &str) -> Option<String> {
+        self.current().undo_command(line)
     }
 
-    fn preview(&self, line: &str) -> Option<RequestPreview> {
+    fn preview(&self, line: &str) -> Option<DeletionPreview> {
         self.current().preview(line)
     }
 
@@ -170,7 +170,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().refresh();
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         self.current().complete(line)
     }
 
@@ -190,11 +190,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         self.current_mut().produce(draft)
     }
 
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
         self.current_mut().open_reader(request)
     }
 
@@ -222,8 +222,8 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().set_sql_query(query);
     }
 
-    fn sql(&self) -> Option<SqlState> {
-        self.current().sql()
+    fn sql_state(&self) -> Option<SqlQueryState> {
+        self.current().sql_state()
     }
 
     fn lesson_action(&mut self, action: LessonAction) {
@@ -255,18 +255,18 @@ mod tests {
     #[test]
     fn a_lesson_has_its_own_cluster_and_leaving_returns_to_the_base_cluster() {
         let mut base = InteractiveSim::new(SimRun::interactive(1, 5), 1);
-        assert!(base.execute(Command::Demo).is_done());
+        assert!(base.execute(Command::Demo).is_success());
         let mut backend = LessonBackend::new(base);
         let request = ViewRequest::default();
         let before = backend.view(&request);
         assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
         backend.lesson_action(LessonAction::Open("leader-failover".into()));
-        assert_eq!(backend.changed(), ViewChange::State);
+        assert_eq!(backend.poll_change(), ViewChange::State);
         let lesson = backend.view(&request);
         assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
         backend.lesson_action(LessonAction::Leave);
         assert_eq!(backend.view(&request), before);
         backend.lesson_action(LessonAction::Open("nothing".into()));
-        assert!(matches!(&backend.replies()[..], [CommandReply { outcome: CommandOutcome::Failed { .. }, .. }]));
+        assert!(matches!(&backend.take_replies()[..], [CommandReply { outcome: CommandOutcome::Failed { .. }, .. }]));
     }
 }

@@ -15,25 +15,25 @@ mod play;
 mod progress;
 mod sim_lesson;
 
-use crate::sim::run::plan_file::PlanFile;
+use crate::sim::run::plan_file::FaultPlanFile;
 use kafkarium_lessons::LessonParseError;
 use kafkarium_observer::lesson_model::Lesson;
 
 pub use host::{LessonHost, initial_timeline, is_same_output};
 #[cfg(not(target_family = "wasm"))]
 pub use lesson_backend::LessonBackend;
-pub use outputs::with_outputs;
-pub use play::{LessonMismatch, LessonPlayer, NextStep};
+pub use outputs::fill_in_outputs;
+pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
 pub use progress::LessonProgress;
 pub use sim_lesson::{SimLesson, interactive_sim};
 
-/// Reads a demo, also one that is played in the run of a seed.
+/// Parses a lesson, also one that is played in the run of a seed.
 ///
 /// # Errors
 /// The first mistake.
 pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
     kafkarium_lessons::parse_lesson_with(file, source, |plan| {
-        let plan = PlanFile::parse(plan)?;
+        let plan = FaultPlanFile::parse(plan)?;
         Ok((plan.options.seed, u8::try_from(plan.brokers()).expect("a few brokers")))
     })
 }

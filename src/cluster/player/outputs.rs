@@ -2,7 +2,7 @@
 
 use super::host::{LessonHost, initial_timeline};
 use super::play::LessonPlayer;
-use kafkarium_command::Predicate;
+use kafkarium_command::ClusterPredicate;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -10,20 +10,21 @@ use std::sync::Arc;
 const FINAL_EXPECTATIONS: [&str; 5] =
     ["no-leader = 0", "under-replicated = 0", "lost = 0", "duplicated = 0", "reordered = 0"];
 
-/// The demo with the output of its simulated cluster, and with claims that are true at its end: it passes its check.
+/// The lesson with the output of its simulated cluster, and with claims that are true at its end: it passes its check.
 ///
 /// # Errors
 /// If it cannot be read, or a command of it is refused when it is played.
-pub fn with_outputs(file: &str, text: &str) -> Result<String, String> {
+pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
     let lesson = kafkarium_lessons::parse_lesson(file, text).map_err(|error| error.to_string())?;
     let mut host = initial_timeline(&lesson);
-    let mut player = LessonPlayer::updating(Arc::new(lesson));
+    let mut player = LessonPlayer::recording_outputs(Arc::new(lesson));
     while let Some(step) = player.play_next(&mut host) {
         step.map_err(|mismatch| mismatch.to_string())?;
     }
     let mut text = player.updated_source();
     let alive = (0..=u32::from(u8::MAX)).map(|count| format!("alive = {count}"));
-    let mut holds = |line: &String| line.parse::<Predicate>().is_ok_and(|claim| host.check(&claim).holds);
+    let mut holds =
+        |line: &String| line.parse::<ClusterPredicate>().is_ok_and(|claim| host.check_predicate(&claim).holds);
     let claims: Vec<String> = alive.filter(&mut holds).take(1).collect();
     let claims: Vec<String> =
         claims.into_iter().chain(FINAL_EXPECTATIONS.iter().map(|line| (*line).to_owned()).filter(&mut holds)).collect();
@@ -51,7 +52,7 @@ mod tests {
         let mut sim = InteractiveSim::new(SimRun::interactive(5, 3), 5);
         for line in lines {
             let reply = sim.execute(parse_line(line).expect("a command"));
-            assert!(reply.is_done() || line.starts_with("kill 9"), "{line}: {reply:?}");
+            assert!(reply.is_success() || line.starts_with("kill 9"), "{line}: {reply:?}");
             for _ in 0..10 {
                 sim.advance(Duration::from_millis(50));
                 while sim.advance(Duration::ZERO) {}
@@ -83,7 +84,7 @@ mod tests {
         let done = ["link cut 1 to 2", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
         let history = history_of(&[&SET_UP[..], &done[..]].concat());
         let text =
-            with_outputs("saved.md", &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"))
+            fill_in_outputs("saved.md", &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"))
                 .expect("it can be played");
         let lines = commands(&text);
         assert_eq!(
@@ -106,7 +107,7 @@ mod tests {
         let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());
         let text = kafkarium_lessons::lesson_from_history(&history, "after").expect("a fault");
         assert_eq!(commands(&text)[2..], ["kill 3", "disk slow 1 100ms"], "{text}");
-        check_lesson(&with_outputs("after.md", &text).expect("it can be played"));
+        check_lesson(&fill_in_outputs("after.md", &text).expect("it can be played"));
     }
 
     #[test]
@@ -124,12 +125,12 @@ mod tests {
             history_of(&[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]].concat());
         let text = kafkarium_lessons::lesson_from_history(&history, "healed").expect("a fault");
         assert_eq!(commands(&text)[2..], ["kill 3", "link cut 1 2", "heal"], "{text}");
-        check_lesson(&with_outputs("healed.md", &text).expect("it can be played"));
+        check_lesson(&fill_in_outputs("healed.md", &text).expect("it can be played"));
     }
 
     /// A client has created the topics: the history lacks them.
     #[test]
-    fn topics_that_others_made_are_made_again() {
+    fn topics_created_by_other_clients_are_recreated() {
         let lines =
             ["topic create orders --partitions 3 --replicas 3 --config retention.ms=60000", "topic create more"];
         let later = ["produce orders --rate 50/s", "kill 3", "topic delete gone"];
@@ -140,6 +141,6 @@ mod tests {
         assert_eq!(made[0], lines[0], "{text}");
         assert!(made[1].starts_with("topic create gone") && made[2].starts_with("topic create more"), "{text}");
         assert!(made[3].starts_with("produce orders") && made[4..] == ["kill 3", "topic delete gone"], "{text}");
-        check_lesson(&with_outputs("foreign.md", &text).expect("it can be played"));
+        check_lesson(&fill_in_outputs("foreign.md", &text).expect("it can be played"));
     }
 }

@@ -9,7 +9,7 @@
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
 use kafkarium_observer::lesson_model::{
-    CommandBlock, Lesson, LessonLine, LineAction, Paragraph, ScenePart, ShownPart, TextSpan,
+    CommandBlock, Lesson, LessonLine, LessonLineAction, LessonPart, Paragraph, ShownLessonPart, TextSpan,
 };
 use std::fmt;
 use std::ops::Range;
@@ -21,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The kind of a lesson's next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NextStep<'a> {
+pub enum LessonStepKind<'a> {
     /// A heading.
     Scene,
     /// A paragraph.
@@ -70,7 +70,7 @@ impl fmt::Display for LessonMismatch {
 
 /// The position of a step: its scene, its part, and its line in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum StepPosition {
+enum LessonStepIndex {
     Scene(usize),
     Part(usize, usize),
     Line(usize, usize, usize),
@@ -80,8 +80,8 @@ enum StepPosition {
 #[derive(Debug, Clone)]
 pub struct LessonPlayer {
     lesson: Arc<Lesson>,
-    steps: Vec<StepPosition>,
-    /// Scene and part of each aside, after how many beats.
+    steps: Vec<LessonStepIndex>,
+    /// Scene and part of each aside, after how many steps.
     asides: Vec<(usize, usize, usize)>,
     play_next: usize,
     /// Whether output is stored instead of compared.
@@ -94,14 +94,16 @@ impl LessonPlayer {
     pub fn new(lesson: Arc<Lesson>) -> LessonPlayer {
         let (mut steps, mut asides) = (Vec::new(), Vec::new());
         for (scene_at, scene) in lesson.scenes.iter().enumerate() {
-            steps.push(StepPosition::Scene(scene_at));
+            steps.push(LessonStepIndex::Scene(scene_at));
             for (part_at, part) in scene.parts.iter().enumerate() {
                 match part {
-                    ScenePart::Commands(block) => {
-                        steps.extend((0..block.lines.len()).map(|line| StepPosition::Line(scene_at, part_at, line)));
+                    LessonPart::Commands(block) => {
+                        steps.extend((0..block.lines.len()).map(|line| LessonStepIndex::Line(scene_at, part_at, line)));
                     }
-                    ScenePart::Text(_) | ScenePart::Question(_) => steps.push(StepPosition::Part(scene_at, part_at)),
-                    ScenePart::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
+                    LessonPart::Text(_) | LessonPart::Question(_) => {
+                        steps.push(LessonStepIndex::Part(scene_at, part_at))
+                    }
+                    LessonPart::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
                 }
             }
         }
@@ -109,11 +111,11 @@ impl LessonPlayer {
     }
 
     /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
-    pub fn updating(lesson: Arc<Lesson>) -> LessonPlayer {
+    pub fn recording_outputs(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { records_outputs: true, ..LessonPlayer::new(lesson) }
     }
 
-    /// The same without asides, which would delay a reader: only a check of the demo needs them.
+    /// The same without asides, which would delay a reader: only a check of the lesson needs them.
     pub fn for_reader(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { asides: Vec::new(), ..LessonPlayer::new(lesson) }
     }
@@ -128,17 +130,17 @@ impl LessonPlayer {
     }
 
     /// The kind of the next step.
-    pub fn peek(&self) -> NextStep<'_> {
-        let Some(step) = self.steps.get(self.play_next) else { return NextStep::End };
+    pub fn peek_step(&self) -> LessonStepKind<'_> {
+        let Some(step) = self.steps.get(self.play_next) else { return LessonStepKind::End };
         match *step {
-            StepPosition::Scene(_) => NextStep::Scene,
-            StepPosition::Part(scene, part) => match &self.lesson.scenes[scene].parts[part] {
-                ScenePart::Question(_) => NextStep::Question,
-                ScenePart::Text(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => NextStep::Text,
+            LessonStepIndex::Scene(_) => LessonStepKind::Scene,
+            LessonStepIndex::Part(scene, part) => match &self.lesson.scenes[scene].parts[part] {
+                LessonPart::Question(_) => LessonStepKind::Question,
+                LessonPart::Text(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => LessonStepKind::Text,
             },
-            StepPosition::Line(scene, part, line) => match &self.lesson.scenes[scene].parts[part] {
-                ScenePart::Commands(block) => NextStep::Line(&block.lines[line]),
-                ScenePart::Text(_) | ScenePart::Question(_) | ScenePart::HiddenCommands(_) => {
+            LessonStepIndex::Line(scene, part, line) => match &self.lesson.scenes[scene].parts[part] {
+                LessonPart::Commands(block) => LessonStepKind::Line(&block.lines[line]),
+                LessonPart::Text(_) | LessonPart::Question(_) | LessonPart::HiddenCommands(_) => {
                     unreachable!("only a block has lines")
                 }
             },
@@ -146,56 +148,60 @@ impl LessonPlayer {
     }
 
     /// The index of the scene of the last played step.
-    pub fn scene(&self) -> usize {
+    pub fn scene_index(&self) -> usize {
         match self.steps[self.play_next.saturating_sub(1)] {
-            StepPosition::Scene(scene) | StepPosition::Part(scene, _) | StepPosition::Line(scene, ..) => scene,
+            LessonStepIndex::Scene(scene) | LessonStepIndex::Part(scene, _) | LessonStepIndex::Line(scene, ..) => scene,
         }
     }
 
-    /// Marks the next line as played: the caller has let its time pass. `None` if the next beat is no line.
+    /// Marks the next line as played: the caller has let its time pass. `None` if the next step is no line.
     ///
     /// # Errors
     /// If a rule was broken meanwhile.
-    pub fn skip_line(&mut self, host: &dyn LessonHost) -> Option<Result<ShownPart, LessonMismatch>> {
-        let NextStep::Line(line) = self.peek() else { return None };
-        let passage = ShownPart::Command { line: line.clone(), output: String::new() };
+    pub fn skip_line(&mut self, host: &dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
+        let LessonStepKind::Line(line) = self.peek_step() else { return None };
+        let shown = ShownLessonPart::Command { line: line.clone(), output: String::new() };
         self.play_next += 1;
-        Some(self.check_violation(passage, host))
+        Some(self.check_violation(shown, host))
     }
 
-    fn check_violation(&self, passage: ShownPart, host: &dyn LessonHost) -> Result<ShownPart, LessonMismatch> {
+    fn check_violation(
+        &self,
+        shown: ShownLessonPart,
+        host: &dyn LessonHost,
+    ) -> Result<ShownLessonPart, LessonMismatch> {
         match host.violation() {
             Some(rule) => {
-                Err(self.mismatch(line_number(&passage), "every rule of the cluster to hold".into(), rule, host))
+                Err(self.mismatch(line_number(&shown), "every rule of the cluster to hold".into(), rule, host))
             }
-            None => Ok(passage),
+            None => Ok(shown),
         }
     }
 
-    /// Plays the next beat; `None` at the end.
+    /// Plays the next step; `None` at the end.
     ///
     /// # Errors
-    /// If the cluster contradicts the demo.
-    pub fn play_next(&mut self, host: &mut dyn LessonHost) -> Option<Result<ShownPart, LessonMismatch>> {
+    /// If the cluster contradicts the lesson.
+    pub fn play_next(&mut self, host: &mut dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
         let step = *self.steps.get(self.play_next)?;
         self.play_next += 1;
         let lesson = Arc::clone(&self.lesson);
-        let passage = match step {
-            StepPosition::Scene(scene) => Ok(ShownPart::Scene(lesson.scenes[scene].title.clone())),
-            StepPosition::Part(scene, part) => match &lesson.scenes[scene].parts[part] {
-                ScenePart::Text(paragraph) => self.play_paragraph(paragraph, host),
-                ScenePart::Question(question) => Ok(ShownPart::Question(question.clone())),
-                ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => unreachable!("only text and questions"),
+        let shown = match step {
+            LessonStepIndex::Scene(scene) => Ok(ShownLessonPart::LessonScene(lesson.scenes[scene].title.clone())),
+            LessonStepIndex::Part(scene, part) => match &lesson.scenes[scene].parts[part] {
+                LessonPart::Text(paragraph) => self.play_paragraph(paragraph, host),
+                LessonPart::Question(question) => Ok(ShownLessonPart::Question(question.clone())),
+                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => unreachable!("only text and questions"),
             },
-            StepPosition::Line(scene, part, line) => {
-                let ScenePart::Commands(block) = &lesson.scenes[scene].parts[part] else {
+            LessonStepIndex::Line(scene, part, line) => {
+                let LessonPart::Commands(block) = &lesson.scenes[scene].parts[part] else {
                     unreachable!("only a block has lines")
                 };
                 self.play_line(block, line, host)
             }
         };
-        let passage = passage.and_then(|passage| self.check_violation(passage, host));
-        Some(passage.and_then(|passage| self.run_asides(host).map(|()| passage)))
+        let shown = shown.and_then(|shown| self.check_violation(shown, host));
+        Some(shown.and_then(|shown| self.run_asides(host).map(|()| shown)))
     }
 
     /// Runs the asides that follow the last step.
@@ -205,7 +211,7 @@ impl LessonPlayer {
         let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
         let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.play_next);
         for (_, scene, part) in here.copied().collect::<Vec<(usize, usize, usize)>>() {
-            let ScenePart::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
+            let LessonPart::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
                 unreachable!("only asides are kept")
             };
             let mut copy = host.fork();
@@ -237,36 +243,40 @@ impl LessonPlayer {
     }
 
     /// Plays a paragraph, whose claims have to be true.
-    fn play_paragraph(&self, paragraph: &Paragraph, host: &mut dyn LessonHost) -> Result<ShownPart, LessonMismatch> {
+    fn play_paragraph(
+        &self,
+        paragraph: &Paragraph,
+        host: &mut dyn LessonHost,
+    ) -> Result<ShownLessonPart, LessonMismatch> {
         for span in &paragraph.spans {
             let TextSpan::Claim(claim, text) = span else { continue };
-            let mut verdict = host.check(claim);
+            let mut result = host.check_predicate(claim);
             let end = host.elapsed() + host.match_timeout();
-            while !verdict.holds && !host.is_deterministic() && host.elapsed() < end {
+            while !result.holds && !host.is_deterministic() && host.elapsed() < end {
                 host.advance_time(RETRY_INTERVAL);
-                verdict = host.check(claim);
+                result = host.check_predicate(claim);
             }
-            if !verdict.holds {
-                return Err(self.mismatch(paragraph.line, text.clone(), verdict.observed, host));
+            if !result.holds {
+                return Err(self.mismatch(paragraph.line, text.clone(), result.observed, host));
             }
         }
-        Ok(ShownPart::Text(paragraph.clone()))
+        Ok(ShownLessonPart::Text(paragraph.clone()))
     }
 
-    /// Plays a line of a block; the last one's answer is compared.
+    /// Plays a line of a block; the last one's output is compared.
     fn play_line(
         &mut self,
         block: &CommandBlock,
         at: usize,
         host: &mut dyn LessonHost,
-    ) -> Result<ShownPart, LessonMismatch> {
+    ) -> Result<ShownLessonPart, LessonMismatch> {
         let line = &block.lines[at];
         let expected = block.expected.as_ref().filter(|_| at + 1 == block.lines.len());
-        let LineAction::Command(command) = &line.action else {
-            if let LineAction::Advance(time) = &line.action {
+        let LessonLineAction::Command(command) = &line.action else {
+            if let LessonLineAction::Advance(time) = &line.action {
                 host.advance_time(*time);
             }
-            return Ok(ShownPart::Command { line: line.clone(), output: String::new() });
+            return Ok(ShownLessonPart::Command { line: line.clone(), output: String::new() });
         };
         let execute = |host: &mut dyn LessonHost| {
             let output = reply_text(host.execute((**command).clone()));
@@ -294,19 +304,19 @@ impl LessonPlayer {
             (Err(reason), _) => Err(self.mismatch(line.number, line.text.clone(), reason, host)),
             (Ok(output), Some(expected)) if self.records_outputs => {
                 self.outputs.push((expected.range.clone(), output.clone()));
-                Ok(ShownPart::Command { line: line.clone(), output })
+                Ok(ShownLessonPart::Command { line: line.clone(), output })
             }
             (Ok(output), Some(expected)) if !is_right => {
                 Err(self.mismatch(expected.line, expected.text.clone(), output, host))
             }
-            (Ok(output), _) => Ok(ShownPart::Command { line: line.clone(), output }),
+            (Ok(output), _) => Ok(ShownLessonPart::Command { line: line.clone(), output }),
         }
     }
 }
 
 /// Whether a line changes nothing.
 fn is_read_only(line: &LessonLine) -> bool {
-    matches!(&line.action, LineAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
+    matches!(&line.action, LessonLineAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
 /// A reply's text without trailing spaces, or its reason.
@@ -320,12 +330,12 @@ fn reply_text(reply: Reply) -> Result<String, String> {
     }
 }
 
-fn line_number(passage: &ShownPart) -> usize {
-    match passage {
-        ShownPart::Scene(_) => 1,
-        ShownPart::Text(paragraph) => paragraph.line,
-        ShownPart::Command { line, .. } => line.number,
-        ShownPart::Question(question) => question.line,
+fn line_number(shown: &ShownLessonPart) -> usize {
+    match shown {
+        ShownLessonPart::LessonScene(_) => 1,
+        ShownLessonPart::Text(paragraph) => paragraph.line,
+        ShownLessonPart::Command { line, .. } => line.number,
+        ShownLessonPart::Question(question) => question.line,
     }
 }
 
@@ -340,20 +350,20 @@ mod tests {
         Nobody is missing: `under-replicated = 0`.\n\n```kafkarium\nkill leader of orders-0\n\
         wait leader orders-0 != none --within 10s\nexpect alive = 2\n----\nalive is 2.\n```\n";
 
-    fn play(source: &str) -> (Vec<ShownPart>, Option<LessonMismatch>, LessonPlayer) {
+    fn play(source: &str) -> (Vec<ShownLessonPart>, Option<LessonMismatch>, LessonPlayer) {
         let lesson = Arc::new(
             kafkarium_lessons::parse_lesson("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")),
         );
         let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::new(lesson);
-        let mut passages = Vec::new();
+        let mut parts = Vec::new();
         while let Some(step) = player.play_next(&mut host) {
             match step {
-                Ok(step) => passages.push(step),
-                Err(mismatch) => return (passages, Some(mismatch), player),
+                Ok(step) => parts.push(step),
+                Err(mismatch) => return (parts, Some(mismatch), player),
             }
         }
-        (passages, None, player)
+        (parts, None, player)
     }
 
     #[test]
@@ -364,19 +374,19 @@ mod tests {
 
     #[test]
     fn a_correct_lesson_plays_to_its_end_deterministically() {
-        let (passage, mismatch, player) = play(LESSON);
+        let (shown, mismatch, player) = play(LESSON);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
-        assert!(matches!(&passage[0], ShownPart::Scene(title) if title == "The leader dies"));
-        assert!(matches!(&passage[7], ShownPart::Command { output, .. } if output == "alive is 2."));
-        assert_eq!(passage, play(LESSON).0);
+        assert!(matches!(&shown[0], ShownLessonPart::LessonScene(title) if title == "The leader dies"));
+        assert!(matches!(&shown[7], ShownLessonPart::Command { output, .. } if output == "alive is 2."));
+        assert_eq!(shown, play(LESSON).0);
     }
 
     #[test]
     fn a_wrong_claim_output_or_command_is_reported_with_line_and_seed() {
         let (_, mismatch, _) = play(&LESSON.replace("under-replicated = 0", "under-replicated = 1"));
-        let passage = mismatch.expect("a claim that is not true").to_string();
+        let shown = mismatch.expect("a claim that is not true").to_string();
         assert_eq!(
-            passage,
+            shown,
             "demos/a.md:13: the cluster says otherwise\n  expected: under-replicated = 1\n  seen: under-replicated is 0\n  seed: 7"
         );
         let (_, mismatch, _) = play(&LESSON.replace("alive is 2.", "alive is 3."));
@@ -387,25 +397,25 @@ mod tests {
         assert_eq!(mismatch, None, "what has to be refused is");
         let (_, mismatch, _) = play(&LESSON.replace("expect alive = 2", "! expect alive = 2"));
         assert_eq!(mismatch.expect("it is done").actual, "it was not refused: alive is 2.");
-        let (passage, mismatch, _) = play(&LESSON.replace("kill leader of orders-0", "kill 7"));
+        let (shown, mismatch, _) = play(&LESSON.replace("kill leader of orders-0", "kill 7"));
         let mismatch = mismatch.expect("no broker 7");
         assert_eq!((mismatch.line, mismatch.expected.as_str()), (16, "kill 7"));
-        assert_eq!(passage.len(), 5, "nothing is played after it");
+        assert_eq!(shown.len(), 5, "nothing is played after it");
     }
 
     #[test]
     fn an_aside_is_tried_on_a_copy_and_changes_nothing() {
         let aside = "<!-- kafkarium\nkill 1\nkill 2\nrun 3s\nexpect alive = 1\n----\nalive is 1.\n-->\n\n```kafkarium\nkill leader";
         let with_aside = LESSON.replace("```kafkarium\nkill leader", aside);
-        let (passage, mismatch, player) = play(&with_aside);
+        let (shown, mismatch, player) = play(&with_aside);
         assert_eq!((mismatch, player.progress()), (None, (8, 8)));
         let texts =
-            |passage: &[ShownPart]| -> Vec<String> { passage.iter().map(|passage| format!("{passage:?}")).collect() };
-        let unnumbered = |passage: Vec<ShownPart>| texts(&passage).iter().map(|text| text.len()).collect::<Vec<_>>();
-        assert_eq!(unnumbered(passage), unnumbered(play(LESSON).0), "a watched run has the same events");
-        let (passage, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
+            |shown: &[ShownLessonPart]| -> Vec<String> { shown.iter().map(|shown| format!("{shown:?}")).collect() };
+        let unnumbered = |shown: Vec<ShownLessonPart>| texts(&shown).iter().map(|text| text.len()).collect::<Vec<_>>();
+        assert_eq!(unnumbered(shown), unnumbered(play(LESSON).0), "a watched run has the same events");
+        let (shown, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
         assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.actual)), Some((21, "alive is 1.".to_owned())));
-        assert_eq!(passage.len(), 4, "the beat before it is not told");
+        assert_eq!(shown.len(), 4, "the step before it is not shown");
         let lesson = Arc::new(
             kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"),
         );
@@ -421,7 +431,7 @@ mod tests {
         let wrong = LESSON.replace("alive is 2.", "to be\nseen");
         let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", &wrong).expect("a demo"));
         let mut host = initial_timeline(&lesson);
-        let mut player = LessonPlayer::updating(lesson);
+        let mut player = LessonPlayer::recording_outputs(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
         }

@@ -6,9 +6,9 @@
 //! Not here: how time passes during a command (`sim_lesson`, `live_lesson`).
 
 use super::host::LessonHost;
-use super::play::{LessonMismatch, LessonPlayer, NextStep};
+use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command};
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonLine, LineAction, ShownPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonLine, LessonLineAction, ShownLessonPart};
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ impl LessonProgress {
     /// A lesson at its beginning.
     pub fn new(lesson: Arc<Lesson>) -> LessonProgress {
         LessonProgress {
-            focus: first_focus(&lesson),
+            focus: initial_focus(&lesson),
             player: LessonPlayer::for_reader(lesson),
             pages: Vec::new(),
             state: LessonState::Waiting,
@@ -55,9 +55,9 @@ impl LessonProgress {
     }
 
     /// The reader chooses an answer.
-    pub fn choose(&mut self, choice: usize) {
+    pub fn choose_answer(&mut self, choice: usize) {
         if let (LessonState::Asking, Some((_, page))) = (&self.state, self.pages.last_mut())
-            && let ShownPart::Question(question) = &page.part
+            && let ShownLessonPart::Question(question) = &page.part
             && choice < question.choices.len()
         {
             page.chosen = Some(choice);
@@ -65,9 +65,9 @@ impl LessonProgress {
     }
 
     /// Shows the right answer.
-    pub fn reveal(&mut self) {
+    pub fn reveal_answer(&mut self) {
         if let Some((_, page)) = self.pages.last_mut()
-            && let ShownPart::Question(question) = &page.part
+            && let ShownLessonPart::Question(question) = &page.part
         {
             page.is_revealed = true;
             if let Some(chosen) = page.chosen {
@@ -80,12 +80,12 @@ impl LessonProgress {
 
     /// Begins the next line, and returns it; `None` if text comes next.
     pub fn begin_line(&mut self) -> Option<LessonLine> {
-        let NextStep::Line(line) = self.player.peek() else { return None };
+        let LessonStepKind::Line(line) = self.player.peek_step() else { return None };
         let line = line.clone();
         match &line.action {
-            LineAction::LessonFocus(focus) => self.focus = focus.clone(),
-            LineAction::Pace(permille) => self.pace_permille = *permille,
-            LineAction::Command(_) | LineAction::Advance(_) | LineAction::Mark(_) => {}
+            LessonLineAction::LessonFocus(focus) => self.focus = focus.clone(),
+            LessonLineAction::Pace(permille) => self.pace_permille = *permille,
+            LessonLineAction::Command(_) | LessonLineAction::Advance(_) | LessonLineAction::Mark(_) => {}
         }
         self.state = LessonState::Running(line.text.clone());
         Some(line)
@@ -111,21 +111,21 @@ impl LessonProgress {
     /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
     pub fn show_text(&mut self, host: &mut dyn LessonHost) -> bool {
         loop {
-            match self.player.peek() {
-                NextStep::Line(_) => {
+            match self.player.peek_step() {
+                LessonStepKind::Line(_) => {
                     self.state = LessonState::Waiting;
                     return !self.has_unread;
                 }
                 // The end of a scene is read before the next one covers it.
-                NextStep::Scene if self.has_unread => {
+                LessonStepKind::Scene if self.has_unread => {
                     self.state = LessonState::Waiting;
                     return false;
                 }
-                NextStep::End => {
+                LessonStepKind::End => {
                     self.state = LessonState::Finished;
                     return false;
                 }
-                NextStep::Scene | NextStep::Text | NextStep::Question => {
+                LessonStepKind::Scene | LessonStepKind::Text | LessonStepKind::Question => {
                     let step = self.player.play_next(host);
                     self.state = LessonState::Waiting;
                     self.record_step(step);
@@ -137,17 +137,17 @@ impl LessonProgress {
         }
     }
 
-    fn record_step(&mut self, step: Option<Result<ShownPart, LessonMismatch>>) {
+    fn record_step(&mut self, step: Option<Result<ShownLessonPart, LessonMismatch>>) {
         match step {
             None => self.state = LessonState::Finished,
             Some(Err(mismatch)) => self.state = LessonState::Broken(mismatch.to_string()),
             Some(Ok(passage)) => {
-                self.has_unread |= !matches!(passage, ShownPart::Scene(_));
-                if matches!(passage, ShownPart::Question(_)) {
+                self.has_unread |= !matches!(passage, ShownLessonPart::LessonScene(_));
+                if matches!(passage, ShownLessonPart::Question(_)) {
                     self.state = LessonState::Asking;
                 }
                 let page = LessonPage { part: passage, chosen: None, is_revealed: false };
-                self.pages.push((self.player.scene(), page));
+                self.pages.push((self.player.scene_index(), page));
             }
         }
     }
@@ -161,7 +161,7 @@ impl LessonProgress {
             scene,
             pages,
             state: self.state.clone(),
-            beats: self.player.progress(),
+            progress: self.player.progress(),
             score: self.score,
             focus: self.focus.clone(),
             can_go_back: false,
@@ -172,14 +172,14 @@ impl LessonProgress {
     }
 }
 
-/// The focus at the beginning: the first that the demo sets, else the first partition that it names.
-fn first_focus(lesson: &Lesson) -> LessonFocus {
-    let explicit = lesson.lines().find_map(|line| match &line.action {
-        LineAction::LessonFocus(focus) => Some(focus.clone()),
+/// The focus at the beginning: the first that the lesson sets, else the first partition that it names.
+fn initial_focus(lesson: &Lesson) -> LessonFocus {
+    let explicit = lesson.command_lines().find_map(|line| match &line.action {
+        LessonLineAction::LessonFocus(focus) => Some(focus.clone()),
         _ => None,
     });
-    let partition = lesson.lines().find_map(|line| {
-        let LineAction::Command(command) = &line.action else { return None };
+    let partition = lesson.command_lines().find_map(|line| {
+        let LessonLineAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
             Command::Wait { predicate, .. } | Command::Expect { predicate } => predicate.partition()?,
             Command::Kill { who: BrokerSelector::LeaderOf(partition) } => partition,

@@ -8,11 +8,11 @@
 use super::host::initial_run;
 use super::progress::LessonProgress;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
-use crate::sim::run::RunPhase;
-use crate::sim::run::timeline::Timeline;
-use kafkarium_command::{Command, Predicate};
+use crate::sim::run::SimPhase;
+use crate::sim::run::timeline::SimTimeline;
+use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::lesson_model::{Lesson, LineAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonLineAction};
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::Arc;
 
@@ -23,28 +23,28 @@ const SPEED_MAX_PERMILLE: u64 = 64_000;
 
 /// A point where the lesson waited for its reader.
 #[derive(Debug, Clone)]
-struct Checkpoint {
-    timeline: Timeline,
+struct LessonCheckpoint {
+    timeline: SimTimeline,
     progress: LessonProgress,
 }
 
 /// What a running line waits for.
 #[derive(Debug, Clone)]
-enum PendingWait {
+enum LessonWait {
     Time(Instant),
     /// That something becomes true, at most until then.
-    Predicate(Box<Predicate>, Instant),
+    Predicate(Box<ClusterPredicate>, Instant),
 }
 
 /// An interactive lesson on a simulated cluster, with checkpoints that the reader can go back to.
 pub struct SimLesson {
     progress: LessonProgress,
-    pending: Option<PendingWait>,
+    pending: Option<LessonWait>,
     /// When the running line began.
     line_started_at: Instant,
-    checkpoints: Vec<Checkpoint>,
+    checkpoints: Vec<LessonCheckpoint>,
     /// The cluster as the lesson left it, while its reader is at another time or tries something out.
-    saved_timeline: Option<Box<Timeline>>,
+    saved_timeline: Option<Box<SimTimeline>>,
     /// Whether its reader may change the cluster at a stop.
     allows_changes: bool,
 }
@@ -57,7 +57,7 @@ pub fn interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
 
 impl SimLesson {
     /// A lesson at its beginning; it runs up to its first stop at once.
-    pub fn open(definition: Arc<Lesson>, timeline: &mut Timeline) -> SimLesson {
+    pub fn open(definition: Arc<Lesson>, timeline: &mut SimTimeline) -> SimLesson {
         let mut lesson = SimLesson {
             progress: LessonProgress::new(definition),
             pending: None,
@@ -72,11 +72,11 @@ impl SimLesson {
         lesson
     }
 
-    fn save_checkpoint(&mut self, timeline: &Timeline) {
-        self.checkpoints.push(Checkpoint { timeline: timeline.clone(), progress: self.progress.clone() });
+    fn save_checkpoint(&mut self, timeline: &SimTimeline) {
+        self.checkpoints.push(LessonCheckpoint { timeline: timeline.clone(), progress: self.progress.clone() });
     }
 
-    fn restore_checkpoint(&mut self, timeline: &mut Timeline) {
+    fn restore_checkpoint(&mut self, timeline: &mut SimTimeline) {
         if let Some(stop) = self.checkpoints.pop() {
             *timeline = stop.timeline;
             self.progress = stop.progress;
@@ -85,7 +85,7 @@ impl SimLesson {
     }
 
     /// Repeats the last step that did something.
-    fn replay(&mut self, timeline: &mut Timeline) {
+    fn replay_step(&mut self, timeline: &mut SimTimeline) {
         let Some(last) = self.checkpoints.iter().rposition(|stop| *stop.progress.state() == LessonState::Waiting)
         else {
             return;
@@ -96,15 +96,15 @@ impl SimLesson {
     }
 
     /// Completes the running line at once, for a reader who skips it.
-    fn finish_line(&mut self, timeline: &mut Timeline) {
+    fn finish_line(&mut self, timeline: &mut SimTimeline) {
         while let Some(pending) = &self.pending {
-            let (PendingWait::Time(end) | PendingWait::Predicate(_, end)) = *pending;
+            let (LessonWait::Time(end) | LessonWait::Predicate(_, end)) = *pending;
             self.run(end, timeline);
         }
     }
 
     /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
-    fn advance(&mut self, timeline: &mut Timeline) {
+    fn advance(&mut self, timeline: &mut SimTimeline) {
         loop {
             if !self.run_lines(timeline) || !self.progress.show_text(timeline) {
                 return;
@@ -113,17 +113,20 @@ impl SimLesson {
     }
 
     /// Executes the lines before the next text. False if time has to pass for one, or the cluster contradicts it.
-    fn run_lines(&mut self, timeline: &mut Timeline) -> bool {
+    fn run_lines(&mut self, timeline: &mut SimTimeline) -> bool {
         while let Some(line) = self.progress.begin_line() {
             self.pending = match &line.action {
-                LineAction::Advance(time) => Some(PendingWait::Time(timeline.now() + *time)),
-                LineAction::Command(command) if !line.must_fail => match &**command {
+                LessonLineAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
+                LessonLineAction::Command(command) if !line.must_fail => match &**command {
                     Command::Wait { predicate, within } => {
-                        Some(PendingWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
+                        Some(LessonWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
                     }
                     _ => None,
                 },
-                LineAction::Command(_) | LineAction::LessonFocus(_) | LineAction::Pace(_) | LineAction::Mark(_) => None,
+                LessonLineAction::Command(_)
+                | LessonLineAction::LessonFocus(_)
+                | LessonLineAction::Pace(_)
+                | LessonLineAction::Mark(_) => None,
             };
             if self.pending.is_some() {
                 self.line_started_at = timeline.now();
@@ -151,28 +154,28 @@ impl SimLessonDriver for SimLesson {
         self.allows_changes && self.is_waiting()
     }
 
-    fn suspend(&mut self, timeline: &Timeline) {
+    fn suspend(&mut self, timeline: &SimTimeline) {
         self.saved_timeline.get_or_insert_with(|| Box::new(timeline.clone()));
     }
 
-    fn handle_action(&mut self, turn: &LessonAction, timeline: &mut Timeline) {
-        if *turn == LessonAction::TryOut {
+    fn handle_action(&mut self, action: &LessonAction, timeline: &mut SimTimeline) {
+        if *action == LessonAction::TryOut {
             self.allows_changes = !self.allows_changes;
             return;
         }
         if let Some(left) = self.saved_timeline.take() {
             *timeline = *left;
             // A reader who comes back first sees where the lesson was.
-            if !matches!(turn, LessonAction::Choose(_)) {
+            if !matches!(action, LessonAction::Choose(_)) {
                 return;
             }
         }
-        match turn {
-            LessonAction::Choose(choice) => self.progress.choose(*choice),
+        match action {
+            LessonAction::Choose(choice) => self.progress.choose_answer(*choice),
             LessonAction::Next => match self.progress.state() {
                 LessonState::Asking => {
                     self.save_checkpoint(timeline);
-                    self.progress.reveal();
+                    self.progress.reveal_answer();
                 }
                 LessonState::Waiting => {
                     self.save_checkpoint(timeline);
@@ -187,27 +190,28 @@ impl SimLessonDriver for SimLesson {
                 self.checkpoints.truncate(1);
                 self.restore_checkpoint(timeline);
             }
-            LessonAction::Replay => self.replay(timeline),
+            LessonAction::Replay => self.replay_step(timeline),
             LessonAction::TryOut | LessonAction::Open(_) | LessonAction::Leave => {}
         }
     }
 
     fn speed_permille(&self, now: Instant) -> u32 {
         let so_far_ms = now.since(self.line_started_at).as_millis();
-        let hurry = u64::try_from(so_far_ms).unwrap_or(u64::MAX).saturating_sub(SPEEDUP_AFTER_MS).saturating_add(1_000);
-        let permille = hurry.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
+        let speedup =
+            u64::try_from(so_far_ms).unwrap_or(u64::MAX).saturating_sub(SPEEDUP_AFTER_MS).saturating_add(1_000);
+        let permille = speedup.min(SPEED_MAX_PERMILLE) * u64::from(self.progress.pace_permille()) / 1_000;
         u32::try_from(permille.max(1)).unwrap_or(u32::MAX)
     }
 
-    fn run(&mut self, due: Instant, timeline: &mut Timeline) {
+    fn run(&mut self, due: Instant, timeline: &mut SimTimeline) {
         while let Some(pending) = &self.pending {
             let has_come = match pending {
-                PendingWait::Time(moment) => {
-                    timeline.run_to_or_violation((*moment).min(due));
+                LessonWait::Time(moment) => {
+                    timeline.run_until_violation((*moment).min(due));
                     // A seed's run ends, or breaks a rule, before its time is up.
-                    due >= *moment || timeline.phase() == RunPhase::Done || timeline.violation().is_some()
+                    due >= *moment || timeline.phase() == SimPhase::Done || timeline.violation().is_some()
                 }
-                PendingWait::Predicate(predicate, until) => {
+                LessonWait::Predicate(predicate, until) => {
                     let is_true = |world: &_| predicate.check(world).holds;
                     let has_come = is_true(timeline.world())
                         || timeline.run_until((*until).min(due), |world, _| predicate.check(world).holds);
@@ -220,7 +224,7 @@ impl SimLessonDriver for SimLesson {
                 timeline.run_to(due.max(timeline.now()));
                 return;
             }
-            let has_passed = matches!(self.pending.take(), Some(PendingWait::Time(_)));
+            let has_passed = matches!(self.pending.take(), Some(LessonWait::Time(_)));
             if has_passed {
                 self.progress.skip_line(timeline);
             } else {
@@ -253,21 +257,21 @@ mod tests {
     use kafkarium_observer::view::PartitionName;
     use std::time::Duration;
 
-    fn open(name: &str) -> (SimLesson, Timeline) {
+    fn open(name: &str) -> (SimLesson, SimTimeline) {
         let definition = parse_builtin(name).expect("it ships");
-        let mut timeline = Timeline::with_observer(initial_run(&definition));
+        let mut timeline = SimTimeline::with_observer(initial_run(&definition));
         let lesson = SimLesson::open(Arc::new(definition), &mut timeline);
         (lesson, timeline)
     }
 
     /// Lets time pass in small pieces until the reader is waited for.
-    fn run(lesson: &mut SimLesson, timeline: &mut Timeline) {
+    fn run(lesson: &mut SimLesson, timeline: &mut SimTimeline) {
         while !lesson.is_waiting() {
             lesson.run(timeline.now() + Duration::from_millis(7), timeline);
         }
     }
 
-    fn play_to_end(lesson: &mut SimLesson, timeline: &mut Timeline) -> usize {
+    fn play_to_end(lesson: &mut SimLesson, timeline: &mut SimTimeline) -> usize {
         let mut stops = 0;
         while !matches!(lesson.view(timeline.now()).state, LessonState::Finished | LessonState::Broken(_)) {
             lesson.handle_action(&LessonAction::Choose(1), timeline);

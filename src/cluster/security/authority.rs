@@ -5,7 +5,7 @@
 //!
 //! Not here: the brokers' certificates (`cert_resolver.rs`).
 
-use super::certificate::{Purpose, Validity, certificate_pem, parameters};
+use super::certificate::{CertPurpose, CertValidity, cert_params, certificate_pem};
 use super::files;
 use jiff::{Span, Timestamp};
 use kafkarium_net::x509;
@@ -26,12 +26,12 @@ const CERT_VALIDITY_HOURS: i64 = 365 * 24;
 
 /// A certificate with its key.
 #[derive(Debug)]
-pub struct Member {
+pub struct IssuedCert {
     pub key: KeyPair,
     pub certificate: CertificateDer<'static>,
 }
 
-impl Member {
+impl IssuedCert {
     /// The key as `rustls` takes it.
     pub fn private_key(&self) -> PrivateKeyDer<'static> {
         PrivateKeyDer::Pkcs8(self.key.serialize_der().into())
@@ -51,9 +51,9 @@ fn generate_key() -> KeyPair {
 }
 
 /// The time from a day ago until this many hours from now.
-fn valid_for(hours: i64) -> Validity {
+fn valid_for(hours: i64) -> CertValidity {
     let after = |hours: i64| Timestamp::now().checked_add(Span::new().hours(hours)).expect("this century");
-    Validity { from: after(-BACKDATE_HOURS), until: after(hours) }
+    CertValidity { from: after(-BACKDATE_HOURS), until: after(hours) }
 }
 
 impl CertAuthority {
@@ -62,7 +62,8 @@ impl CertAuthority {
         let mut number = [0; 4];
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
-        let (params, key) = (parameters(&name, &[], Purpose::Authority, valid_for(CA_VALIDITY_HOURS)), generate_key());
+        let (params, key) =
+            (cert_params(&name, &[], CertPurpose::Authority, valid_for(CA_VALIDITY_HOURS)), generate_key());
         let certificate = params.self_signed(&key).expect("valid parameters").into();
         CertAuthority { certificate, issuer: Issuer::new(params, key) }
     }
@@ -116,18 +117,24 @@ impl CertAuthority {
     }
 
     /// Issues a certificate for a new key. `validity` is a year from now by default.
-    pub fn issue(&self, name: &str, hosts: &[String], purpose: Purpose, validity: Option<Validity>) -> Member {
+    pub fn issue(
+        &self,
+        name: &str,
+        hosts: &[String],
+        purpose: CertPurpose,
+        validity: Option<CertValidity>,
+    ) -> IssuedCert {
         let key = generate_key();
-        let params = parameters(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(CERT_VALIDITY_HOURS)));
+        let params = cert_params(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(CERT_VALIDITY_HOURS)));
         let certificate = params.signed_by(&key, &self.issuer).expect("valid parameters").into();
-        Member { key, certificate }
+        IssuedCert { key, certificate }
     }
 
     /// Signs a certificate that expired a minute ago.
-    pub fn issue_expired(&self, name: &str, hosts: &[String], purpose: Purpose) -> Member {
+    pub fn issue_expired(&self, name: &str, hosts: &[String], purpose: CertPurpose) -> IssuedCert {
         let ago = |span: Span| Timestamp::now().checked_sub(span).expect("this century");
         let validity =
-            Validity { from: ago(Span::new().hours(CERT_VALIDITY_HOURS)), until: ago(Span::new().minutes(1)) };
+            CertValidity { from: ago(Span::new().hours(CERT_VALIDITY_HOURS)), until: ago(Span::new().minutes(1)) };
         self.issue(name, hosts, purpose, Some(validity))
     }
 }
@@ -135,7 +142,7 @@ impl CertAuthority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::cert_resolver::{CertResolver, CertState, ClientAuth};
+    use crate::security::cert_resolver::{CertResolver, CertState, SslClientAuth};
     use crate::security::{keystore, subject};
     use kafkarium_client::secret::Secret;
     use kafkarium_net::client_config::keystores;
@@ -160,7 +167,7 @@ mod tests {
         trusted: &CertAuthority,
         resolver: &CertResolver,
         name: &str,
-        client: Option<Member>,
+        client: Option<IssuedCert>,
     ) -> Result<Option<String>, Error> {
         let mut roots = RootCertStore::empty();
         roots.add(trusted.certificate().clone()).expect("an authority");
@@ -207,7 +214,7 @@ mod tests {
     #[test]
     fn clients_that_trust_the_ca_accept_every_broker_name_until_the_certificate_expires() {
         let authority = Arc::new(CertAuthority::new());
-        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::None);
+        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::None);
         for name in names() {
             assert_eq!(handshake(&authority, &resolver, &name, None), Ok(None), "{name}");
         }
@@ -217,9 +224,9 @@ mod tests {
         };
         assert!(matches!(error_of(&authority, "elsewhere"), CertificateError::NotValidForNameContext { .. }));
         assert_eq!(error_of(&CertAuthority::new(), "localhost"), CertificateError::UnknownIssuer);
-        resolver.replace(CertState::Expired);
+        resolver.reissue(CertState::Expired);
         assert!(matches!(error_of(&authority, "localhost"), CertificateError::ExpiredContext { .. }));
-        resolver.replace(CertState::Valid);
+        resolver.reissue(CertState::Valid);
         assert_eq!(handshake(&authority, &resolver, "localhost", None), Ok(None));
     }
 
@@ -227,8 +234,8 @@ mod tests {
     fn a_broker_that_requires_a_certificate_takes_those_of_its_own_authority() {
         let authority = Arc::new(CertAuthority::new());
         let show = |auth| CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), auth);
-        let (required, requested) = (show(ClientAuth::Required), show(ClientAuth::Requested));
-        let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], Purpose::Client, None));
+        let (required, requested) = (show(SslClientAuth::Required), show(SslClientAuth::Requested));
+        let issue = |authority: &CertAuthority| Some(authority.issue("app", &[], CertPurpose::Client, None));
         let known = handshake(&authority, &required, "localhost", issue(&authority));
         assert_eq!(known, Ok(Some("CN=app".to_owned())));
         assert_eq!(handshake(&authority, &required, "localhost", None), Err(Error::NoCertificatesPresented));
@@ -237,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_the_same_at_every_start_and_its_key_is_the_owners_alone() {
+    fn the_ca_persists_and_only_its_owner_can_read_its_key() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("authority.pem");
         let made = CertAuthority::open(&path).expect("made");
@@ -264,7 +271,7 @@ mod tests {
     #[test]
     fn a_ca_of_version_0_1_issues_certificates_with_its_key_identifier() {
         let authority = Arc::new(CertAuthority::from_pem(fixture("authority-0.1.pem").as_bytes()).expect("read"));
-        let certified = authority.issue("app", &[], Purpose::Client, None);
+        let certified = authority.issue("app", &[], CertPurpose::Client, None);
         let (ca, issued) = (x509::parse(authority.certificate()), x509::parse(&certified.certificate));
         let own = ca.expect("valid").iter_extensions().find_map(|extension| match extension.parsed_extension() {
             ParsedExtension::SubjectKeyIdentifier(id) => Some(id.0.to_vec()),
@@ -275,7 +282,8 @@ mod tests {
             _ => None,
         });
         assert!(own.is_some() && own == named, "{own:?} {named:?}");
-        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Required);
+        let resolver =
+            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::Required);
         assert_eq!(handshake(&authority, &resolver, "localhost", Some(certified)), Ok(Some("CN=app".to_owned())));
     }
 
@@ -283,14 +291,15 @@ mod tests {
     fn a_client_certificate_of_version_1_needs_the_ca_its_validity_and_its_key() {
         let authority = CertAuthority::from_pem((fixture("x509/ca.pem") + &fixture("x509/ca.key")).as_bytes());
         let authority = Arc::new(authority.expect("read"));
-        let resolver = CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), ClientAuth::Requested);
+        let resolver =
+            CertResolver::new(Arc::clone(&authority), "broker 1".to_owned(), names(), SslClientAuth::Requested);
         for (certificate, key, expected) in [
             ("v1", "leaf", Ok(Some("CN=broker.example".to_owned()))),
             ("v1", "ca", Err(CertificateError::BadSignature)),
             ("v1-expired", "leaf", Err(CertificateError::Expired)),
             ("v1-self-signed", "leaf", Err(CertificateError::UnknownIssuer)),
         ] {
-            let client = Member {
+            let client = IssuedCert {
                 key: KeyPair::from_pem(&fixture(&format!("x509/{key}.key"))).expect("a key"),
                 certificate: CertificateDer::from_pem_slice(fixture(&format!("x509/{certificate}.pem")).as_bytes())
                     .expect("PEM"),
@@ -303,15 +312,15 @@ mod tests {
     #[test]
     fn stores_hold_what_was_put_into_them() {
         let authority = CertAuthority::new();
-        let certified = authority.issue("app", &[], Purpose::Client, None);
+        let certified = authority.issue("app", &[], CertPurpose::Client, None);
         let chain = [certified.certificate.clone(), authority.certificate().clone()];
         let password = Secret::from("changeit");
         let stored = keystore::build_keystore("app", &certified.key, &chain, "changeit");
-        let found = keystores::identity(&stored, Some(&password), None).expect("opened");
+        let found = keystores::parse_identity(&stored, Some(&password), None).expect("opened");
         assert_eq!((found.key, found.chain), (certified.private_key(), chain.to_vec()));
         let (trusted, ca) = (keystore::build_truststore(authority.certificate(), "changeit"), authority.certificate());
-        assert_eq!(keystores::certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
+        assert_eq!(keystores::parse_certificates(&trusted, Some(&password)), Ok(vec![ca.clone()]));
         assert!(trusted.windows(ca.len()).any(|bytes| bytes == ca.as_ref()), "Java reads it without a password");
-        assert!(keystores::certificates(&trusted, Some(&Secret::from("another"))).is_err());
+        assert!(keystores::parse_certificates(&trusted, Some(&Secret::from("another"))).is_err());
     }
 }

@@ -4,9 +4,9 @@
 //!
 //! Not here: connections (`cluster/live/tls.rs`).
 
-use super::authority::{CertAuthority, Member};
-use super::certificate::Purpose;
-use super::verifier::ClientVerifier;
+use super::authority::{CertAuthority, IssuedCert};
+use super::certificate::CertPurpose;
+use super::verifier::CaClientCertVerifier;
 use kafkarium_net::tls::crypto_provider;
 use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Whether clients show a certificate, too (`ssl.client.auth`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum ClientAuth {
+pub enum SslClientAuth {
     /// `none`: they are not asked for one.
     #[default]
     None,
@@ -24,13 +24,13 @@ pub enum ClientAuth {
     Required,
 }
 
-impl ClientAuth {
+impl SslClientAuth {
     /// Parses a value of `ssl.client.auth`.
-    pub fn parse(name: &str) -> Option<ClientAuth> {
+    pub fn parse(name: &str) -> Option<SslClientAuth> {
         match name.trim().to_ascii_lowercase().as_str() {
-            "none" | "" => Some(ClientAuth::None),
-            "requested" => Some(ClientAuth::Requested),
-            "required" => Some(ClientAuth::Required),
+            "none" | "" => Some(SslClientAuth::None),
+            "requested" => Some(SslClientAuth::Requested),
+            "required" => Some(SslClientAuth::Required),
             _ => None,
         }
     }
@@ -52,7 +52,7 @@ pub struct CertResolver {
     name: String,
     /// Its host names and addresses.
     hosts: Vec<String>,
-    client_auth: ClientAuth,
+    client_auth: SslClientAuth,
     cert_state: Mutex<(CertState, Arc<ServerConfig>)>,
 }
 
@@ -62,9 +62,9 @@ impl CertResolver {
         authority: Arc<CertAuthority>,
         name: String,
         hosts: Vec<String>,
-        client_auth: ClientAuth,
+        client_auth: SslClientAuth,
     ) -> CertResolver {
-        let certified = authority.issue(&name, &hosts, Purpose::Broker, None);
+        let certified = authority.issue(&name, &hosts, CertPurpose::Broker, None);
         let config = config(&authority, &certified, client_auth);
         CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertState::Valid, config)) }
     }
@@ -84,23 +84,24 @@ impl CertResolver {
     }
 
     /// Replaces its certificate and key by new ones.
-    pub fn replace(&self, cert_state: CertState) {
+    pub fn reissue(&self, cert_state: CertState) {
         let certified = match cert_state {
-            CertState::Valid => self.authority.issue(&self.name, &self.hosts, Purpose::Broker, None),
-            CertState::Expired => self.authority.issue_expired(&self.name, &self.hosts, Purpose::Broker),
+            CertState::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
+            CertState::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
         };
         *self.lock() = (cert_state, config(&self.authority, &certified, self.client_auth));
     }
 }
 
-fn config(authority: &CertAuthority, certified: &Member, client_auth: ClientAuth) -> Arc<ServerConfig> {
+fn config(authority: &CertAuthority, certified: &IssuedCert, client_auth: SslClientAuth) -> Arc<ServerConfig> {
     let provider = Arc::new(crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
     let builder = builder.expect("the cipher suites are those of both versions");
-    let builder = if client_auth == ClientAuth::None {
+    let builder = if client_auth == SslClientAuth::None {
         builder.with_no_client_auth()
     } else {
-        let verifier = ClientVerifier::new(authority.certificate(), client_auth == ClientAuth::Required, provider);
+        let verifier =
+            CaClientCertVerifier::new(authority.certificate(), client_auth == SslClientAuth::Required, provider);
         builder.with_client_cert_verifier(Arc::new(verifier))
     };
     let chain = vec![certified.certificate.clone()];

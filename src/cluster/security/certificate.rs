@@ -14,7 +14,7 @@ use x509_parser::time::ASN1Time;
 
 /// From when and until when a certificate is valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Validity {
+pub struct CertValidity {
     /// Its first moment.
     pub from: Timestamp,
     /// Its last one.
@@ -23,7 +23,7 @@ pub struct Validity {
 
 /// What a certificate is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
+pub enum CertPurpose {
     /// To sign others.
     Authority,
     /// For a broker, which is also a client of other brokers.
@@ -32,7 +32,7 @@ pub enum Purpose {
 }
 
 /// The parameters of a certificate with a common name. `hosts` are a broker's names and addresses, in ASCII.
-pub fn parameters(name: &str, hosts: &[String], purpose: Purpose, validity: Validity) -> CertificateParams {
+pub fn cert_params(name: &str, hosts: &[String], purpose: CertPurpose, validity: CertValidity) -> CertificateParams {
     let mut params = CertificateParams::new(hosts).expect("host names are ASCII");
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -40,9 +40,9 @@ pub fn parameters(name: &str, hosts: &[String], purpose: Purpose, validity: Vali
     (params.not_before, params.not_after) = (time(validity.from), time(validity.until));
     params.use_authority_key_identifier_extension = true;
     (params.is_ca, params.key_usages, params.extended_key_usages) = match purpose {
-        Purpose::Authority => (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new()),
-        Purpose::Broker => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ServerAuth, ClientAuth]),
-        Purpose::Client => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ClientAuth]),
+        CertPurpose::Authority => (IsCa::Ca(BasicConstraints::Unconstrained), vec![KeyCertSign, CrlSign], Vec::new()),
+        CertPurpose::Broker => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ServerAuth, ClientAuth]),
+        CertPurpose::Client => (IsCa::ExplicitNoCa, vec![DigitalSignature], vec![ClientAuth]),
     };
     params
 }

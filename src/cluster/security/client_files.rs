@@ -5,12 +5,12 @@
 //! Not here: the users' rights.
 
 use super::authority::CertAuthority;
-use super::certificate::{Purpose, certificate_pem};
+use super::certificate::{CertPurpose, certificate_pem};
 use super::users::USERS;
 use super::{files, keystore};
 use clap::ValueEnum;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::ClientKind;
+use kafkarium_command::ClientLibrary;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;
@@ -26,7 +26,7 @@ const STORE_PASSWORD: &str = "changeit";
 const MECHANISM: &str = "SCRAM-SHA-512";
 
 /// What one user's files are made of.
-struct ClientSettings<'a> {
+struct ClientConfigTemplate<'a> {
     servers: &'a str,
     user: &'a str,
     permissions: &'a str,
@@ -42,7 +42,7 @@ fn format_properties(pairs: &[(&str, String)]) -> String {
     pairs.iter().map(|(name, value)| format!("{name}={value}\n")).collect()
 }
 
-impl ClientSettings<'_> {
+impl ClientConfigTemplate<'_> {
     fn root_path(&self, name: &str) -> String {
         self.root.join(name).display().to_string()
     }
@@ -194,16 +194,16 @@ impl ClientSettings<'_> {
             "ca_pem": self.authority,
             "certificate": self.user_path("certificate.pem"),
             "key": self.user_path("key.pem"),
-            "java": self.user_path(ClientKind::Java.settings_file_name()),
+            "java": self.user_path(ClientLibrary::Java.settings_file_name()),
             "librdkafka": self.librdkafka_json(),
             "kafka_python": self.kafka_python_json(),
         })
     }
 
-    fn render(&self, kind: ClientKind) -> String {
+    fn render(&self, kind: ClientLibrary) -> String {
         match kind {
-            ClientKind::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
-            ClientKind::Librdkafka => {
+            ClientLibrary::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
+            ClientLibrary::Librdkafka => {
                 let own = [("ssl.certificate.location", "certificate.pem"), ("ssl.key.location", "key.pem")];
                 let own = own.map(|(name, file)| (name, self.user_path(file)));
                 let title = self.title();
@@ -213,10 +213,10 @@ impl ClientSettings<'_> {
                     format_properties(&own)
                 )
             }
-            ClientKind::Python => self.python_source(),
-            ClientKind::Go => self.go_source(),
-            ClientKind::Node => self.node_source(),
-            ClientKind::Json => format!("{:#}\n", self.to_json()),
+            ClientLibrary::Python => self.python_source(),
+            ClientLibrary::Go => self.go_source(),
+            ClientLibrary::Node => self.node_source(),
+            ClientLibrary::Json => format!("{:#}\n", self.to_json()),
         }
     }
 }
@@ -225,7 +225,7 @@ impl ClientSettings<'_> {
 ///
 /// # Errors
 /// The error of the disk.
-pub fn write_authority(root: &Path, authority: &CertAuthority) -> io::Result<()> {
+pub fn write_ca_files(root: &Path, authority: &CertAuthority) -> io::Result<()> {
     files::create_private_dir(root)?;
     files::write_private(&root.join(CA_FILE), certificate_pem(authority.certificate()).as_bytes())?;
     files::write_private(
@@ -244,13 +244,13 @@ pub fn write_user_files(
     authority: &CertAuthority,
     passwords: &BTreeMap<String, Secret>,
 ) -> io::Result<()> {
-    write_authority(root, authority)?;
+    write_ca_files(root, authority)?;
     let authority_pem = certificate_pem(authority.certificate());
     for (user, permissions) in USERS {
         let password = passwords.get(user);
         let folder = root.join(user);
         files::create_private_dir(&folder)?;
-        let own = authority.issue(user, &[], Purpose::Client, None);
+        let own = authority.issue(user, &[], CertPurpose::Client, None);
         let (certificate, key) = (certificate_pem(&own.certificate), own.key.serialize_pem());
         let stored = keystore::build_keystore(
             user,
@@ -263,14 +263,16 @@ pub fn write_user_files(
         files::write_private(&folder.join("key.pem"), key.as_bytes())?;
         // Java wants both in one file.
         files::write_private(&folder.join("identity.pem"), (key + &certificate).as_bytes())?;
-        let settings = ClientSettings { servers, user, permissions, password, root, authority: &authority_pem };
+        let settings = ClientConfigTemplate { servers, user, permissions, password, root, authority: &authority_pem };
         files::write_private(
             &folder.join("client-pkcs12.properties"),
             settings.java_properties("PKCS12", TRUSTSTORE_FILE, "keystore.p12").as_bytes(),
         )?;
         // These kinds of settings only support a login.
-        let logs_in = |kind: &ClientKind| matches!(kind, ClientKind::Python | ClientKind::Go | ClientKind::Node);
-        for kind in ClientKind::value_variants().iter().copied().filter(|kind| password.is_some() || !logs_in(kind)) {
+        let logs_in =
+            |kind: &ClientLibrary| matches!(kind, ClientLibrary::Python | ClientLibrary::Go | ClientLibrary::Node);
+        for kind in ClientLibrary::value_variants().iter().copied().filter(|kind| password.is_some() || !logs_in(kind))
+        {
             files::write_private(&folder.join(kind.settings_file_name()), settings.render(kind).as_bytes())?;
         }
     }

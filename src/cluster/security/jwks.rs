@@ -3,7 +3,7 @@
 //!
 //! Not here: checking a token (`engine/access/jwt.rs`).
 
-use kafkarium_engine::access::jwt::{ExpectedClaims, JwtValidator};
+use kafkarium_engine::access::jwt::{ExpectedJwtClaims, JwtValidator};
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_net::http;
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub fn load_keys(config: &ClusterConfig) -> Result<Option<JwtValidator>, String>
     };
     let audiences = setting("sasl.oauthbearer.expected.audience").map(String::as_str).unwrap_or_default();
     let clock_skew_s = setting("sasl.oauthbearer.clock.skew.seconds").and_then(|seconds| seconds.parse().ok());
-    let expected = ExpectedClaims {
+    let expected = ExpectedJwtClaims {
         issuer: setting("sasl.oauthbearer.expected.issuer").cloned(),
         audiences: audiences.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect(),
         subject: setting("sasl.oauthbearer.sub.claim.name").cloned(),
@@ -47,7 +47,7 @@ fn fetch(url: &str) -> Result<String, String> {
         return Err(format!("{url} begins with none of https://, http:// and file:"));
     }
     let failed = |error: ureq::Error| format!("{url}: {error}");
-    let mut response = http::agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
+    let mut response = http::build_agent(url, None, FETCH_TIMEOUT)?.get(url).call().map_err(failed)?;
     if !response.status().is_success() {
         return Err(format!("{url} answers with {}", response.status()));
     }

@@ -2,10 +2,10 @@
 
 use crate::options::{ClusterOptions, ListenerOptions};
 use crate::security::authority::CertAuthority;
-use crate::security::cert_resolver::ClientAuth;
+use crate::security::cert_resolver::SslClientAuth;
 use crate::security::{files, users};
 use kafkarium_client::secret::Secret;
-use kafkarium_engine::access::delegation::TokenSecretKey;
+use kafkarium_engine::access::delegation::DelegationSecretKey;
 use kafkarium_engine::controller::config_table::AUTHORIZER;
 use kafkarium_storage::files::{restrict_to_owner, sync_folder};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,30 +20,30 @@ const SECURITY_FOLDER: &str = "secure";
 const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The defaults of `--secure`.
-pub const SECURED: [(&str, &str); 2] =
+pub const SECURE_DEFAULTS: [(&str, &str); 2] =
     [("authorizer.class.name", AUTHORIZER), ("super.users", "User:admin;User:ANONYMOUS")];
 
 /// The certificate authority, the user passwords and the delegation token key of a live cluster.
 #[derive(Debug)]
-pub struct ClusterSecurity {
+pub struct ClusterSecrets {
     pub(crate) folder: PathBuf,
     pub(crate) authority: Arc<CertAuthority>,
     /// By user.
     pub(crate) passwords: BTreeMap<String, Secret>,
     /// The key that signs delegation tokens, if there are users.
-    token_key: Option<TokenSecretKey>,
+    token_key: Option<DelegationSecretKey>,
 }
 
-impl ClusterSecurity {
+impl ClusterSecrets {
     /// Reads it from a cluster's data folder; the first start creates it. `None`: no listener needs it.
     ///
     /// # Errors
     /// The error of the disk, or which file is damaged.
-    pub fn open(data: &Path, options: &ClusterOptions) -> io::Result<Option<ClusterSecurity>> {
+    pub fn open(data: &Path, options: &ClusterOptions) -> io::Result<Option<ClusterSecrets>> {
         let folder = data.join(SECURITY_FOLDER);
         // Also if this start does not use the folder: the keys in it stay valid.
         restrict_to_owner(&folder);
-        if !options.is_secure && !options.listeners.iter().any(|listener| listener.protocol.is_encrypted()) {
+        if !options.is_secure && !options.listeners.iter().any(|listener| listener.protocol.uses_tls()) {
             return Ok(None);
         }
         files::create_private_dir(&folder)?;
@@ -56,11 +56,11 @@ impl ClusterSecurity {
         let token_key =
             if options.is_secure { users::load_token_key(&folder.join("delegation-token.key"))? } else { None };
         sync_folder(&folder).map_err(|error| files::error_with_path(&folder, &error))?;
-        Ok(Some(ClusterSecurity { folder, authority, passwords, token_key }))
+        Ok(Some(ClusterSecrets { folder, authority, passwords, token_key }))
     }
 
     /// The key that signs delegation tokens, unless a setting has another one.
-    pub fn token_key(&self) -> Option<&TokenSecretKey> {
+    pub fn token_key(&self) -> Option<&DelegationSecretKey> {
         self.token_key.as_ref()
     }
 
@@ -80,7 +80,7 @@ pub fn add_plain_super_user(options: &ClusterOptions, super_users: &mut BTreeSet
         return Ok(());
     }
     let is_anonymous =
-        |listener: &&ListenerOptions| !listener.protocol.has_login() && listener.client_auth != ClientAuth::Required;
+        |listener: &&ListenerOptions| !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required;
     if let Some(ListenerOptions { name, .. }) = options.listeners.iter().find(is_anonymous) {
         return Err(format!(
             "--secure needs {ANONYMOUS} in super.users, which gives all rights to clients of {name} without a certificate: \
@@ -97,15 +97,15 @@ mod tests {
     use crate::listeners::apply_listener_configs;
     use crate::security::client_files;
     use kafkarium_net::client_config::keystores;
-    use kafkarium_storage::files::observe;
+    use kafkarium_storage::files::observe_changes;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 
     /// Everything in a data folder by its relative path: the permissions, and the content of a file.
-    type Snapshot = BTreeMap<PathBuf, (u32, Option<Vec<u8>>)>;
+    type FolderSnapshot = BTreeMap<PathBuf, (u32, Option<Vec<u8>>)>;
 
-    fn snapshot(data: &Path) -> Snapshot {
-        let (mut found, mut folders) = (Snapshot::new(), vec![data.to_owned()]);
+    fn snapshot(data: &Path) -> FolderSnapshot {
+        let (mut found, mut folders) = (FolderSnapshot::new(), vec![data.to_owned()]);
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(folder).expect("a folder") {
                 let path = entry.expect("an entry").path();
@@ -117,7 +117,7 @@ mod tests {
         found
     }
 
-    fn restore(snapshot: &Snapshot) -> tempfile::TempDir {
+    fn restore(snapshot: &FolderSnapshot) -> tempfile::TempDir {
         let data = tempfile::tempdir().expect("a folder");
         for (path, (mode, content)) in snapshot.iter() {
             let path = data.path().join(path);
@@ -131,25 +131,25 @@ mod tests {
     }
 
     /// What a start with `--secure` does to the folder.
-    fn start(data: &Path) -> ClusterSecurity {
+    fn start(data: &Path) -> ClusterSecrets {
         let options = ClusterOptions { is_secure: true, ..ClusterOptions::default() };
-        let security = ClusterSecurity::open(data, &options).expect("it starts").expect("secured");
+        let security = ClusterSecrets::open(data, &options).expect("it starts").expect("secured");
         client_files::write_user_files(&security.folder, "localhost:1", &security.authority, &security.passwords)
             .expect("written");
         security
     }
 
     /// Kills a start at each crash point, and starts again. `kept` are the files that both starts must not change.
-    fn start_after_each_crash(before: &Snapshot, kept: &[&str]) {
+    fn start_after_each_crash(before: &FolderSnapshot, kept: &[&str]) {
         let (data, (sender, receiver)) = (restore(before), std::sync::mpsc::channel());
         let path = data.path().to_owned();
-        let guard = observe(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
+        let guard = observe_changes(data.path(), move || sender.send(snapshot(&path)).expect("a receiver"));
         start(data.path());
         drop(guard);
-        let (mut states, complete): (Vec<Snapshot>, _) = (receiver.into_iter().collect(), snapshot(data.path()));
+        let (mut states, complete): (Vec<FolderSnapshot>, _) = (receiver.into_iter().collect(), snapshot(data.path()));
         states.dedup();
         assert!(states.len() > 100 && states.last() == Some(&complete), "{} crash points", states.len());
-        let file = |state: &Snapshot, name: &str| {
+        let file = |state: &FolderSnapshot, name: &str| {
             state.get(&Path::new(SECURITY_FOLDER).join(name)).and_then(|(_, content)| content.clone())
         };
         for (point, state) in states.iter().enumerate() {
@@ -165,13 +165,13 @@ mod tests {
                 assert!(!is_final || file(&after, name) == file(state, name), "point {point}: {name} is replaced");
                 assert!(!kept.contains(&name) || file(&after, name) == file(before, name), "point {point}: {name}");
             }
-            let trusted = keystores::certificates(&file(&after, client_files::CA_FILE).expect("written"), None);
+            let trusted = keystores::parse_certificates(&file(&after, client_files::CA_FILE).expect("written"), None);
             assert_eq!(trusted, Ok(vec![security.authority.certificate().clone()]), "point {point}");
         }
     }
 
     /// A complete folder, with one file replaced.
-    fn started_with(name: &str, content: &str) -> Snapshot {
+    fn started_with(name: &str, content: &str) -> FolderSnapshot {
         let data = tempfile::tempdir().expect("a folder");
         fs::write(start(data.path()).folder.join(name), content).expect("written");
         snapshot(data.path())
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn a_first_start_can_be_killed_at_any_point() {
-        start_after_each_crash(&Snapshot::new(), &[]);
+        start_after_each_crash(&FolderSnapshot::new(), &[]);
     }
 
     #[test]
@@ -206,7 +206,7 @@ mod tests {
         let mut before = started_with("notes.txt", "");
         before.values_mut().for_each(|(mode, _)| *mode |= 0o066);
         let data = restore(&before);
-        assert!(ClusterSecurity::open(data.path(), &ClusterOptions::default()).expect("it starts").is_none());
+        assert!(ClusterSecrets::open(data.path(), &ClusterOptions::default()).expect("it starts").is_none());
         assert!(snapshot(data.path()).values().all(|(mode, _)| mode & 0o077 == 0));
     }
 

@@ -38,18 +38,18 @@ fn decode_string(value: &Any<'_>) -> Option<String> {
 }
 
 /// Escapes special characters anywhere, and spaces at both ends.
-fn escaped(value: &str) -> String {
+fn escape_value(value: &str) -> String {
     const SPACES: [char; 2] = [' ', '\r'];
     let inner = value.len() - value.trim_start_matches(SPACES).len()..value.trim_end_matches(SPACES).len();
-    let mut escaped = String::new();
+    let mut output = String::new();
     for (at, character) in value.char_indices() {
         match character {
-            '\0' => escaped.push_str("\\00"),
-            _ if ",=+<>#;\"\\".contains(character) || !inner.contains(&at) => escaped.extend(['\\', character]),
-            _ => escaped.push(character),
+            '\0' => output.push_str("\\00"),
+            _ if ",=+<>#;\"\\".contains(character) || !inner.contains(&at) => output.extend(['\\', character]),
+            _ => output.push(character),
         }
     }
-    escaped
+    output
 }
 
 /// An object identifier with dots (X.690, section 8.19). The parser's own text is wrong for large numbers below arc 2.
@@ -59,21 +59,17 @@ fn format_oid(oid: &[u8]) -> Option<String> {
         .map(|bytes| bytes.iter().fold(BigUint::default(), |number, byte| (number << 7_u8) + (byte & 0x7F)));
     let first = numbers.next()?;
     let root = (&first / 40_u8).min(BigUint::from(2_u8));
-    Some(
-        numbers.fold(format!("{root}.{}", first - &root * 40_u8), |decode_string, number| {
-            format!("{decode_string}.{number}")
-        }),
-    )
+    Some(numbers.fold(format!("{root}.{}", first - &root * 40_u8), |arcs, number| format!("{arcs}.{number}")))
 }
 
-fn format_attribute(format_attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
-    let oid = format_oid(format_attribute.attr_type().as_bytes())?;
+fn format_attribute(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let oid = format_oid(attribute.attr_type().as_bytes())?;
     let keyword = KEYWORDS.iter().find(|(known, _)| *known == oid).map(|(_, keyword)| *keyword);
-    Some(match keyword.zip(decode_string(format_attribute.attr_value())) {
-        Some((keyword, decode_string)) => format!("{keyword}={}", escaped(&decode_string)),
+    Some(match keyword.zip(decode_string(attribute.attr_value())) {
+        Some((keyword, decode_string)) => format!("{keyword}={}", escape_value(&decode_string)),
         // RFC 2253, section 2.4.
         None => {
-            format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(format_attribute.attr_value().to_der_vec().ok()?))
+            format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(attribute.attr_value().to_der_vec().ok()?))
         }
     })
 }

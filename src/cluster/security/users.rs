@@ -11,7 +11,7 @@ use kafkarium_admin::acls;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::AclFilter;
 use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use kafkarium_engine::access::delegation::TokenSecretKey;
+use kafkarium_engine::access::delegation::DelegationSecretKey;
 use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::scram_users;
 use kafkarium_protocol::error::ErrorCode;
@@ -78,13 +78,13 @@ pub fn load_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
 ///
 /// # Errors
 /// The error of the disk.
-pub fn load_token_key(path: &Path) -> io::Result<Option<TokenSecretKey>> {
+pub fn load_token_key(path: &Path) -> io::Result<Option<DelegationSecretKey>> {
     match fs::read_to_string(path) {
-        Ok(text) => Ok(TokenSecretKey::new(text.trim())),
+        Ok(text) => Ok(DelegationSecretKey::new(text.trim())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let key = generate_password();
             files::write_private(path, key.reveal().as_bytes())?;
-            Ok(TokenSecretKey::new(key.reveal()))
+            Ok(DelegationSecretKey::new(key.reveal()))
         }
         Err(error) => Err(files::error_with_path(path, &error)),
     }
@@ -94,9 +94,9 @@ pub fn load_token_key(path: &Path) -> io::Result<Option<TokenSecretKey>> {
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn set_credentials(user: &str, password: &Secret, direct: &mut BlockingConnection) -> Result<(), String> {
+pub fn set_credentials(user: &str, password: &Secret, connection: &mut BlockingConnection) -> Result<(), String> {
     for mechanism in scram_users::MECHANISMS {
-        scram_users::set_password(user, mechanism, ITERATIONS, password, direct)?;
+        scram_users::set_password(user, mechanism, ITERATIONS, password, connection)?;
     }
     Ok(())
 }
@@ -105,18 +105,21 @@ pub fn set_credentials(user: &str, password: &Secret, direct: &mut BlockingConne
 ///
 /// # Errors
 /// Why the cluster does not, or that there is no such user.
-pub fn delete_credentials(user: &str, direct: &mut BlockingConnection) -> Result<(), String> {
-    scram_users::delete_credentials(user, &scram_users::MECHANISMS, direct)
+pub fn delete_credentials(user: &str, connection: &mut BlockingConnection) -> Result<(), String> {
+    scram_users::delete_credentials(user, &scram_users::MECHANISMS, connection)
 }
 
 /// Sets the credentials of all users with a password, and creates the ACLs of those that are new to the cluster.
 ///
 /// # Errors
 /// Why the cluster does not.
-pub fn provision_users(passwords: &BTreeMap<String, Secret>, direct: &mut BlockingConnection) -> Result<(), String> {
-    let known = scram_users::describe_credentials(direct)?;
+pub fn provision_users(
+    passwords: &BTreeMap<String, Secret>,
+    connection: &mut BlockingConnection,
+) -> Result<(), String> {
+    let known = scram_users::describe_credentials(connection)?;
     // A locked user cannot log in, and is known by its rights.
-    let described = direct.send(&acls::describe_request(&AclFilter::default(), None))?;
+    let described = connection.send(&acls::describe_request(&AclFilter::default(), None))?;
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)
@@ -136,7 +139,7 @@ pub fn provision_users(passwords: &BTreeMap<String, Secret>, direct: &mut Blocki
     let rights: Vec<_> = DEFAULT_ACLS.iter().filter(|(user, ..)| is_new(user)).map(right).collect();
     if !rights.is_empty() {
         // First: a user that can log in before that would be refused.
-        let response = direct.send(&CreateAclsRequest::default().with_creations(rights))?;
+        let response = connection.send(&CreateAclsRequest::default().with_creations(rights))?;
         for result in response.results {
             match ErrorCode::from_code(result.error_code) {
                 ErrorCode::None => {}
@@ -144,5 +147,5 @@ pub fn provision_users(passwords: &BTreeMap<String, Secret>, direct: &mut Blocki
             }
         }
     }
-    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, direct))
+    passwords.iter().try_for_each(|(user, password)| set_credentials(user, password, connection))
 }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Accepts the client certificates that the cluster's CA has signed.
 #[derive(Debug)]
-pub struct ClientVerifier {
+pub struct CaClientCertVerifier {
     ca: CertificateDer<'static>,
     webpki: Arc<dyn ClientCertVerifier>,
     algorithms: WebPkiSupportedAlgorithms,
@@ -24,17 +24,17 @@ pub struct ClientVerifier {
     is_required: bool,
 }
 
-impl ClientVerifier {
-    pub fn new(ca: &CertificateDer<'static>, is_required: bool, provider: Arc<CryptoProvider>) -> ClientVerifier {
+impl CaClientCertVerifier {
+    pub fn new(ca: &CertificateDer<'static>, is_required: bool, provider: Arc<CryptoProvider>) -> CaClientCertVerifier {
         let mut roots = RootCertStore::empty();
         roots.add(ca.clone()).expect("the CA was checked when it was read");
         let algorithms = provider.signature_verification_algorithms;
         let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build().expect("a CA");
-        ClientVerifier { ca: ca.clone(), webpki, algorithms, is_required }
+        CaClientCertVerifier { ca: ca.clone(), webpki, algorithms, is_required }
     }
 }
 
-impl ClientCertVerifier for ClientVerifier {
+impl ClientCertVerifier for CaClientCertVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.is_required
     }
@@ -49,8 +49,8 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        match x509::version_1(end_entity) {
-            Some(certificate) => x509::verify_version_1(&certificate, slice::from_ref(&self.ca), now)?,
+        match x509::parse_v1(end_entity) {
+            Some(certificate) => x509::verify_v1(&certificate, slice::from_ref(&self.ca), now)?,
             None => self.webpki.verify_client_cert(end_entity, intermediates, now).map(drop)?,
         }
         // Without a name the client would be `User:ANONYMOUS`, which may be a super user.

@@ -1,18 +1,18 @@
 //! [`SimBackend`]: the console's access to a simulated cluster, and the thread that advances its time.
 //!
 //! Invariants: one thread advances time and executes commands, in their order. A view waits for one of its rounds at
-//! most. A run that panics stops, and [`SimBackend::panic_watch`] returns the reason.
+//! most. A run that panics stops, and [`SimBackend::panic_handle`] returns the reason.
 //!
 //! Not here: how much virtual time passes, and the view (`interactive`).
 
 use crate::sim::interactive::InteractiveSim;
-use kafkarium_command::{Command, CommandDoc, Completion, ProduceDraft, Reply, command_docs};
-use kafkarium_engine::panics::caught;
+use kafkarium_command::{Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs};
+use kafkarium_engine::panics::catch_expected;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, ReadRequest, TailBatch,
-    TailId, TopicSummary, ViewChange, ViewRequest,
+    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, TailBatch, TailId,
+    TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 /// The longest real time between two rounds while time passes.
 const MAX_SLEEP: Duration = Duration::from_millis(10);
-/// How long other threads can use the stage between two rounds while time is behind.
+/// How long other threads can use the simulation between two rounds while time is behind.
 const MIN_SLEEP: Duration = Duration::from_micros(300);
 /// The most real time that counts in one round: after a stall the simulation does not catch up.
 const MAX_CATCH_UP: Duration = Duration::from_millis(200);
@@ -54,7 +54,7 @@ impl SharedSim {
             return None;
         }
         let mut sim = self.sim();
-        caught(|| act(&mut sim)).map_err(|panic| self.record_panic(&*panic)).ok()
+        catch_expected(|| act(&mut sim)).map_err(|panic| self.record_panic(&*panic)).ok()
     }
 
     fn has_panicked(&self) -> bool {
@@ -70,9 +70,9 @@ impl SharedSim {
 
 /// Whether the run panicked, also after the console has ended.
 #[derive(Clone)]
-pub struct PanicWatch(Arc<SharedSim>);
+pub struct SimPanicHandle(Arc<SharedSim>);
 
-impl PanicWatch {
+impl SimPanicHandle {
     /// The message of the run's panic, if it panicked.
     pub fn message(&self) -> Option<String> {
         self.0.panic_message.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -97,25 +97,25 @@ impl SimBackend {
             is_stopped: AtomicBool::new(false),
             panic_message: Mutex::new(None),
         });
-        let theirs = Arc::clone(&shared);
-        std::thread::Builder::new().name("world".to_owned()).spawn(move || clock_loop(&theirs))?;
+        let thread_shared = Arc::clone(&shared);
+        std::thread::Builder::new().name("world".to_owned()).spawn(move || clock_loop(&thread_shared))?;
         Ok(SimBackend { shared, commands: command_docs() })
     }
 
     /// Access to the same cluster for other programs.
     pub fn api(&self) -> Arc<dyn ClusterApi> {
-        Arc::new(SimApi(Arc::clone(&self.shared)))
+        Arc::new(SimClusterApi(Arc::clone(&self.shared)))
     }
 
     /// Reports later whether the run panicked.
-    pub fn panic_watch(&self) -> PanicWatch {
-        PanicWatch(Arc::clone(&self.shared))
+    pub fn panic_handle(&self) -> SimPanicHandle {
+        SimPanicHandle(Arc::clone(&self.shared))
     }
 }
 
-struct SimApi(Arc<SharedSim>);
+struct SimClusterApi(Arc<SharedSim>);
 
-impl ClusterApi for SimApi {
+impl ClusterApi for SimClusterApi {
     fn execute(&self, command: Command) -> Reply {
         let reply = self.0.with_sim(|sim| sim.execute(command));
         self.0.woken.notify_all();
@@ -150,7 +150,7 @@ impl Drop for SimBackend {
     }
 }
 
-/// Advances time until the port is dropped or the run panics.
+/// Advances time until the backend is dropped or the run panics.
 fn clock_loop(shared: &SharedSim) {
     let mut last = Instant::now();
     let mut sim = shared.sim();
@@ -161,7 +161,7 @@ fn clock_loop(shared: &SharedSim) {
         if shared.has_panicked() {
             return;
         }
-        let is_behind = match caught(|| sim.advance(real)) {
+        let is_behind = match catch_expected(|| sim.advance(real)) {
             Ok(is_behind) => is_behind,
             Err(panic) => return shared.record_panic(&*panic),
         };
@@ -183,8 +183,8 @@ impl ConsoleBackend for SimBackend {
         self.shared.sim().view(request)
     }
 
-    fn changed(&mut self) -> ViewChange {
-        self.shared.sim().changed()
+    fn poll_change(&mut self) -> ViewChange {
+        self.shared.sim().poll_change()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -193,19 +193,19 @@ impl ConsoleBackend for SimBackend {
         id.unwrap_or_else(|| self.shared.sim().reject(line, PANICKED_ERROR))
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
-        self.shared.sim().replies()
+    fn take_replies(&mut self) -> Vec<CommandReply> {
+        self.shared.sim().take_replies()
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
         self.shared.sim().predict_effect(line)
     }
 
-    fn undo_of(&self, line: &str) -> Option<String> {
-        self.shared.sim().undo_of(line)
+    fn undo_command(&self, line: &str) -> Option<String> {
+        self.shared.sim().undo_command(line)
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         self.shared.sim().complete(line)
     }
 
@@ -225,12 +225,12 @@ impl ConsoleBackend for SimBackend {
         self.shared.sim().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         let id = self.shared.with_sim(|sim| sim.produce(draft));
         id.unwrap_or_else(|| self.shared.sim().reject("produce", PANICKED_ERROR))
     }
 
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
         self.shared.sim().open_reader(request)
     }
 

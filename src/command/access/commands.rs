@@ -1,8 +1,8 @@
 //! The commands for ACLs, users and quotas, and their arguments. The comments are the help texts.
 
 use super::{AclFilter, AclOperations, AclResource, parse_principal, resource_type_name};
-use crate::display::{LineBuilder, quote};
-use crate::values::Setting;
+use crate::display::{CommandLine, shell_quote};
+use crate::values::KeyValueArg;
 use clap::{Args, Subcommand};
 use kafkarium_engine::access::acl::{Operation, ResourceType, WILDCARD};
 use std::fmt;
@@ -95,7 +95,7 @@ pub enum QuotaCommand {
         whose: QuotaTarget,
         /// producer_byte_rate, consumer_byte_rate (bytes per second), request_percentage, controller_mutation_rate or connection_creation_rate
         #[arg(required = true, value_name = "KEY=NUMBER", value_parser = parse_quota)]
-        quotas: Vec<Setting>,
+        quotas: Vec<KeyValueArg>,
     },
     /// Remove quotas
     Remove {
@@ -129,8 +129,8 @@ fn parse_entity_name(text: &str) -> Result<String, String> {
 }
 
 /// A quota and its value.
-fn parse_quota(text: &str) -> Result<Setting, String> {
-    let setting: Setting = text.parse()?;
+fn parse_quota(text: &str) -> Result<KeyValueArg, String> {
+    let setting: KeyValueArg = text.parse()?;
     match setting.value.parse::<f64>() {
         Ok(value) if value.is_finite() && value > 0.0 => Ok(setting),
         _ => Err(format!("{}: a number above 0 is wanted", setting.key)),
@@ -138,13 +138,13 @@ fn parse_quota(text: &str) -> Result<Setting, String> {
 }
 
 impl QuotaTarget {
-    /// What it names, with Kafka's word for each.
+    /// The entity types, as Kafka names them, and the entity names.
     pub fn entity_parts(&self) -> impl Iterator<Item = (&'static str, &String)> {
         let parts = [("user", &self.user), ("client-id", &self.client), ("ip", &self.ip)];
         parts.into_iter().filter_map(|(kind, name)| Some((kind, name.as_ref()?)))
     }
 
-    /// The options of `kafka-configs.sh` that mean it.
+    /// The equivalent options of `kafka-configs.sh`.
     pub fn kafka_configs_options(&self) -> String {
         let option = |(kind, name): (&str, &String)| {
             let kind = match kind {
@@ -152,19 +152,22 @@ impl QuotaTarget {
                 "client-id" => "clients",
                 _ => "ips",
             };
-            let entity =
-                if name.is_empty() { "--entity-default".to_owned() } else { format!("--entity-name {}", quote(name)) };
+            let entity = if name.is_empty() {
+                "--entity-default".to_owned()
+            } else {
+                format!("--entity-name {}", shell_quote(name))
+            };
             format!("--entity-type {kind} {entity}")
         };
         self.entity_parts().map(option).collect::<Vec<_>>().join(" ")
     }
 
-    fn append_args(&self, line: LineBuilder) -> LineBuilder {
-        let written =
+    fn append_args(&self, line: CommandLine) -> CommandLine {
+        let entity_arg =
             |name: &Option<String>| name.clone().map(|name| if name.is_empty() { WILDCARD.to_owned() } else { name });
-        line.optional("--user", written(&self.user))
-            .optional("--client", written(&self.client))
-            .optional("--ip", written(&self.ip))
+        line.optional_flag("--user", entity_arg(&self.user))
+            .optional_flag("--client", entity_arg(&self.client))
+            .optional_flag("--ip", entity_arg(&self.ip))
     }
 }
 
@@ -178,10 +181,10 @@ impl fmt::Display for QuotaTarget {
     }
 }
 
-fn append_resource(line: LineBuilder, resource: &AclResource) -> LineBuilder {
+fn append_resource(line: CommandLine, resource: &AclResource) -> CommandLine {
     match resource.kind {
-        ResourceType::Cluster => line.word("cluster"),
-        kind => line.word(resource_type_name(kind)).word(&resource.name),
+        ResourceType::Cluster => line.arg("cluster"),
+        kind => line.arg(resource_type_name(kind)).arg(&resource.name),
     }
 }
 
@@ -191,52 +194,52 @@ impl AclCommand {
         matches!(self, AclCommand::Add(_) | AclCommand::Remove(_))
     }
 
-    pub(crate) fn to_line(&self) -> LineBuilder {
+    pub(crate) fn to_line(&self) -> CommandLine {
         match self {
             AclCommand::List { resource: AclFilter { kind, name }, principal, operation } => {
                 let line =
-                    kind.iter().fold(LineBuilder::new("acl list"), |line, kind| line.word(resource_type_name(*kind)));
-                let line = name.iter().fold(line, |line, name| line.word(name));
-                line.optional("--principal", principal.as_ref()).optional("--operation", *operation)
+                    kind.iter().fold(CommandLine::new("acl list"), |line, kind| line.arg(resource_type_name(*kind)));
+                let line = name.iter().fold(line, |line, name| line.arg(name));
+                line.optional_flag("--principal", principal.as_ref()).optional_flag("--operation", *operation)
             }
             AclCommand::Explain { principal, operation, resource, host } => {
-                let line = LineBuilder::new("acl explain").word(principal).word(operation.name());
-                append_resource(line, resource).optional("--host", host.as_ref())
+                let line = CommandLine::new("acl explain").arg(principal).arg(operation.name());
+                append_resource(line, resource).optional_flag("--host", host.as_ref())
             }
-            AclCommand::Add(change) => change.append_args(LineBuilder::new("acl add")),
-            AclCommand::Remove(change) => change.append_args(LineBuilder::new("acl remove")),
+            AclCommand::Add(change) => change.append_args(CommandLine::new("acl add")),
+            AclCommand::Remove(change) => change.append_args(CommandLine::new("acl remove")),
         }
     }
 }
 
 impl AclChange {
-    fn append_args(&self, line: LineBuilder) -> LineBuilder {
+    fn append_args(&self, line: CommandLine) -> CommandLine {
         let AclChange { principal, operations, resource, prefixed, host, deny } = self;
-        let line = append_resource(line.word(principal).word(&operations.to_string()), resource);
+        let line = append_resource(line.arg(principal).arg(&operations.to_string()), resource);
         let host = Some(host).filter(|host| *host != WILDCARD);
-        line.switch("--prefixed", *prefixed).optional("--host", host).switch("--deny", *deny)
+        line.switch("--prefixed", *prefixed).optional_flag("--host", host).switch("--deny", *deny)
     }
 }
 
 impl CredentialCommand {
-    pub(crate) fn to_line(&self) -> LineBuilder {
+    pub(crate) fn to_line(&self) -> CommandLine {
         match self {
-            CredentialCommand::List => LineBuilder::new("user list"),
-            CredentialCommand::Remove { name } => LineBuilder::new("user remove").word(name),
+            CredentialCommand::List => CommandLine::new("user list"),
+            CredentialCommand::Remove { name } => CommandLine::new("user remove").arg(name),
         }
     }
 }
 
 impl QuotaCommand {
-    pub(crate) fn to_line(&self) -> LineBuilder {
+    pub(crate) fn to_line(&self) -> CommandLine {
         match self {
-            QuotaCommand::List => LineBuilder::new("quota list"),
+            QuotaCommand::List => CommandLine::new("quota list"),
             QuotaCommand::Set { whose, quotas } => {
-                let written = |line: LineBuilder, quota: &Setting| line.word(&quota.to_string());
-                whose.append_args(quotas.iter().fold(LineBuilder::new("quota set"), written))
+                let append_quota = |line: CommandLine, quota: &KeyValueArg| line.arg(&quota.to_string());
+                whose.append_args(quotas.iter().fold(CommandLine::new("quota set"), append_quota))
             }
             QuotaCommand::Remove { whose, keys } => {
-                whose.append_args(keys.iter().fold(LineBuilder::new("quota remove"), |line, key| line.word(key)))
+                whose.append_args(keys.iter().fold(CommandLine::new("quota remove"), |line, key| line.arg(key)))
             }
         }
     }

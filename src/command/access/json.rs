@@ -36,7 +36,7 @@ impl From<&Acl> for AclJson {
 }
 
 impl AclJson {
-    /// The ACL; `None`: it has words that are newer than this program.
+    /// Converts it to an ACL; `None` if it has a value that this version does not know.
     pub fn to_acl(&self) -> Option<Acl> {
         Some(Acl {
             resource: self.resource_type.parse().ok()?,

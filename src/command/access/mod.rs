@@ -1,6 +1,6 @@
 //! The commands for ACLs, SCRAM users and quotas.
 //!
-//! Not here: the requests (`admin::acls`, `admin::accounts`), and the rules of access (`engine::access::acl`).
+//! Not here: the requests (`admin::acls`, `admin::client_reports`), and the rules of access (`engine::access::acl`).
 
 mod commands;
 mod help;
@@ -10,7 +10,7 @@ pub use commands::{AclChange, AclCommand, CredentialCommand, QuotaCommand, Quota
 pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, CredentialJson, QuotaJson};
 
-use super::display::quote as quoted;
+use super::display::shell_quote as quoted;
 use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::fmt;
 use std::str::FromStr;
@@ -93,7 +93,7 @@ impl FromStr for AclFilter {
     }
 }
 
-/// Several operations in a word: `Read,Describe`.
+/// A comma-separated list of operations: `Read,Describe`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclOperations(pub Vec<Operation>);
 

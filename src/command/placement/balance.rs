@@ -3,53 +3,53 @@
 //! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the steps end. No step
 //! puts a replica into a rack that already has one of the partition, unless it comes from such a rack.
 
-use super::{ClusterLayout, PartitionPlacement};
+use super::{ClusterPlacement, PartitionPlacement};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The number of replicas, or leaders, on each broker.
-pub(super) type BrokerCounts = BTreeMap<BrokerId, usize>;
+pub(super) type CountPerBroker = BTreeMap<BrokerId, usize>;
 
-fn load_of(load: &BrokerCounts, broker: BrokerId) -> usize {
+fn count_on(load: &CountPerBroker, broker: BrokerId) -> usize {
     load.get(&broker).copied().unwrap_or(0)
 }
 
 /// What is balanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BalanceTarget {
+enum BalanceKind {
     Replicas,
     Leaders,
 }
 
 /// The replicas or leaders on brokers: of each topic, and in total.
 #[derive(Debug, Default)]
-struct LoadCounts {
-    of_topic: Vec<BrokerCounts>,
-    all: BrokerCounts,
+struct ReplicaCounts {
+    by_topic: Vec<CountPerBroker>,
+    total: CountPerBroker,
 }
 
-impl LoadCounts {
+impl ReplicaCounts {
     fn add(&mut self, topic: usize, broker: BrokerId) {
-        *self.of_topic[topic].entry(broker).or_default() += 1;
-        *self.all.entry(broker).or_default() += 1;
+        *self.by_topic[topic].entry(broker).or_default() += 1;
+        *self.total.entry(broker).or_default() += 1;
     }
 
     fn remove(&mut self, topic: usize, broker: BrokerId) {
-        for load in [&mut self.of_topic[topic], &mut self.all] {
+        for load in [&mut self.by_topic[topic], &mut self.total] {
             load.entry(broker).and_modify(|load| *load = load.saturating_sub(1));
         }
     }
 
     /// The number on a broker, for a topic and in total.
     fn counts(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
-        (load_of(&self.of_topic[topic], broker), load_of(&self.all, broker))
+        (count_on(&self.by_topic[topic], broker), count_on(&self.total, broker))
     }
 }
 
 /// The replica assignment of partitions while it is balanced, with the replica and leader counts of each broker.
-pub(super) struct Balancer<'a> {
-    placement: &'a ClusterLayout,
+pub(super) struct ReplicaBalancer<'a> {
+    layout: &'a ClusterPlacement,
     /// The brokers that may get replicas.
     pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
@@ -58,54 +58,68 @@ pub(super) struct Balancer<'a> {
     replica_counts: Vec<usize>,
     /// The topic of each partition, and the partitions of each topic.
     topic_of: Vec<usize>,
-    members: Vec<Vec<usize>>,
-    copies: LoadCounts,
-    leaders: LoadCounts,
+    topic_partitions: Vec<Vec<usize>>,
+    replicas: ReplicaCounts,
+    leaders: ReplicaCounts,
 }
 
-impl<'a> Balancer<'a> {
+impl<'a> ReplicaBalancer<'a> {
     /// The present assignment, sorted by topic.
     pub(super) fn new(
-        placement: &'a ClusterLayout,
-        held: &[&PartitionPlacement],
+        layout: &'a ClusterPlacement,
+        current: &[&PartitionPlacement],
         allowed: BTreeSet<BrokerId>,
-    ) -> Balancer<'a> {
-        let (mut topic_of, mut members) = (Vec::new(), Vec::<Vec<usize>>::new());
-        for (index, placed) in held.iter().enumerate() {
-            if index == 0 || held[index - 1].partition.topic != placed.partition.topic {
-                members.push(Vec::new());
+    ) -> ReplicaBalancer<'a> {
+        let (mut topic_of, mut topic_partitions) = (Vec::new(), Vec::<Vec<usize>>::new());
+        for (index, placed) in current.iter().enumerate() {
+            if index == 0 || current[index - 1].partition.topic != placed.partition.topic {
+                topic_partitions.push(Vec::new());
             }
-            topic_of.push(members.len() - 1);
-            members.last_mut().expect("just begun").push(index);
+            topic_of.push(topic_partitions.len() - 1);
+            topic_partitions.last_mut().expect("just begun").push(index);
         }
-        let shares = || LoadCounts { of_topic: vec![BrokerCounts::new(); members.len()], all: BrokerCounts::new() };
-        let (copies, leaders) = (shares(), shares());
-        let assignments: Vec<Vec<BrokerId>> = held.iter().map(|placed| placed.replicas.clone()).collect();
+        let shares = || ReplicaCounts {
+            by_topic: vec![CountPerBroker::new(); topic_partitions.len()],
+            total: CountPerBroker::new(),
+        };
+        let (replicas, leaders) = (shares(), shares());
+        let assignments: Vec<Vec<BrokerId>> = current.iter().map(|placed| placed.replicas.clone()).collect();
         let replica_counts = assignments.iter().map(Vec::len).collect();
-        let mut table =
-            Balancer { placement, allowed, assignments, replica_counts, topic_of, members, copies, leaders };
+        let mut table = ReplicaBalancer {
+            layout,
+            allowed,
+            assignments,
+            replica_counts,
+            topic_of,
+            topic_partitions,
+            replicas,
+            leaders,
+        };
         table.recount();
         table
     }
 
     fn recount(&mut self) {
-        for shares in [&mut self.copies, &mut self.leaders] {
-            *shares = LoadCounts { of_topic: vec![BrokerCounts::new(); self.members.len()], all: BrokerCounts::new() };
+        for shares in [&mut self.replicas, &mut self.leaders] {
+            *shares = ReplicaCounts {
+                by_topic: vec![CountPerBroker::new(); self.topic_partitions.len()],
+                total: CountPerBroker::new(),
+            };
         }
         for (index, topic) in self.assignments.iter().zip(&self.topic_of) {
-            index.iter().for_each(|broker| self.copies.add(*topic, *broker));
+            index.iter().for_each(|broker| self.replicas.add(*topic, *broker));
             index.first().into_iter().for_each(|leader| self.leaders.add(*topic, *leader));
         }
     }
 
     fn is_same_rack(&self, one: BrokerId, other: BrokerId) -> bool {
-        let rack = |broker| self.placement.brokers.get(&broker).and_then(Option::as_ref);
+        let rack = |broker| self.layout.brokers.get(&broker).and_then(Option::as_ref);
         one != other && rack(one).is_some() && rack(one) == rack(other)
     }
 
-    /// Whether a replica of the partition, except the one on `but`, is in a broker's rack.
-    fn is_rack_taken(&self, index: usize, broker: BrokerId, but: Option<BrokerId>) -> bool {
-        let mut others = self.assignments[index].iter().filter(|other| Some(**other) != but);
+    /// Whether a replica of the partition, except the one on `except`, is in a broker's rack.
+    fn is_rack_taken(&self, index: usize, broker: BrokerId, except: Option<BrokerId>) -> bool {
+        let mut others = self.assignments[index].iter().filter(|other| Some(**other) != except);
         others.any(|other| self.is_same_rack(*other, broker))
     }
 
@@ -113,7 +127,7 @@ impl<'a> Balancer<'a> {
     fn best_broker(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         let free = self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
         let cost = |broker: &BrokerId| {
-            let (of_topic, all) = self.copies.counts(self.topic_of[index], *broker);
+            let (of_topic, all) = self.replicas.counts(self.topic_of[index], *broker);
             (self.is_rack_taken(index, *broker, None), of_topic, all)
         };
         free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
@@ -123,24 +137,24 @@ impl<'a> Balancer<'a> {
     pub(super) fn add_replicas(&mut self, index: usize, count: usize) {
         while self.assignments[index].len() < count {
             let Some(next) = self.best_broker(index, |_| true) else { return };
-            self.copies.add(self.topic_of[index], next);
+            self.replicas.add(self.topic_of[index], next);
             self.assignments[index].push(next);
         }
     }
 
     /// Removes replicas until there are `count`: first those not in sync, then those that share a rack, then those on the fullest broker.
-    pub(super) fn remove_replicas(&mut self, index: usize, held: &PartitionPlacement, count: usize) {
+    pub(super) fn remove_replicas(&mut self, index: usize, current: &PartitionPlacement, count: usize) {
         while self.assignments[index].len() > count.max(1) {
-            let leader = held.leader.filter(|leader| self.assignments[index].contains(leader));
+            let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
             let cost = |broker: &&BrokerId| {
-                let (of_topic, all) = self.copies.counts(self.topic_of[index], **broker);
-                let is_behind = !held.in_sync.contains(*broker);
+                let (of_topic, all) = self.replicas.counts(self.topic_of[index], **broker);
+                let is_behind = !current.in_sync.contains(*broker);
                 (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
             let others = self.assignments[index].iter().filter(|broker| **broker != leader);
             let Some(worst) = others.max_by_key(cost).copied() else { return };
-            self.copies.remove(self.topic_of[index], worst);
+            self.replicas.remove(self.topic_of[index], worst);
             self.assignments[index].retain(|broker| *broker != worst);
         }
     }
@@ -162,29 +176,29 @@ impl<'a> Balancer<'a> {
     pub(super) fn drained_assignment(
         &mut self,
         index: usize,
-        held: &PartitionPlacement,
-        copies: bool,
-        leads: &mut BrokerCounts,
+        current: &PartitionPlacement,
+        moves_replicas: bool,
+        leader_counts: &mut CountPerBroker,
     ) -> Vec<BrokerId> {
-        let (stay, late): (Vec<BrokerId>, Vec<BrokerId>) = held
+        let (stay, remaining): (Vec<BrokerId>, Vec<BrokerId>) = current
             .replicas
             .iter()
             .filter(|replica| self.allowed.contains(replica))
-            .partition(|replica| held.in_sync.contains(replica));
-        let may_lead = if stay.is_empty() { held.replicas.len() } else { stay.len() };
-        let leads_on = held.replicas.first().is_some_and(|first| stay.contains(first));
-        self.assignments[index] = [stay, late].concat();
-        if copies {
-            self.add_replicas(index, held.replicas.len());
+            .partition(|replica| current.in_sync.contains(replica));
+        let may_lead = if stay.is_empty() { current.replicas.len() } else { stay.len() };
+        let leads_on = current.replicas.first().is_some_and(|first| stay.contains(first));
+        self.assignments[index] = [stay, remaining].concat();
+        if moves_replicas {
+            self.add_replicas(index, current.replicas.len());
         }
         let replicas = &mut self.assignments[index];
         if leads_on {
-            *leads.entry(replicas[0]).or_default() += 1;
+            *leader_counts.entry(replicas[0]).or_default() += 1;
         } else {
-            put_leader_first(replicas, may_lead, leads);
+            put_leader_first(replicas, may_lead, leader_counts);
         }
-        let missing = held.replicas.len() - replicas.len();
-        let rest: Vec<BrokerId> = held.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
+        let missing = current.replicas.len() - replicas.len();
+        let rest: Vec<BrokerId> = current.replicas.iter().copied().filter(|old| !replicas.contains(old)).collect();
         replicas.extend(rest.into_iter().take(missing));
         replicas.clone()
     }
@@ -197,7 +211,7 @@ impl<'a> Balancer<'a> {
                     self.allowed.contains(broker) && self.is_rack_taken(index, *broker, Some(*broker))
                 });
                 let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
-                let from = crowded.max_by_key(|broker| (!is_first(broker), load_of(&self.copies.all, *broker)));
+                let from = crowded.max_by_key(|broker| (!is_first(broker), count_on(&self.replicas.total, *broker)));
                 let Some(from) = from else { break };
                 let Some(to) = self.best_broker(index, |broker| !self.is_rack_taken(index, broker, None)) else {
                     break;
@@ -209,10 +223,10 @@ impl<'a> Balancer<'a> {
 
     fn move_replica(&mut self, index: usize, from: BrokerId, to: BrokerId) {
         let topic = self.topic_of[index];
-        let at = self.assignments[index].iter().position(|broker| *broker == from).expect("who has it");
+        let at = self.assignments[index].iter().position(|broker| *broker == from).expect("the broker has a replica");
         self.assignments[index][at] = to;
-        self.copies.remove(topic, from);
-        self.copies.add(topic, to);
+        self.replicas.remove(topic, from);
+        self.replicas.add(topic, to);
         if at == 0 {
             self.leaders.remove(topic, from);
             self.leaders.add(topic, to);
@@ -221,18 +235,18 @@ impl<'a> Balancer<'a> {
 
     /// Balances the replicas, and then the leaders: of each topic, and then of all topics together.
     pub(super) fn balance(&mut self) {
-        for target in [BalanceTarget::Replicas, BalanceTarget::Leaders] {
-            for topic in 0..self.members.len() {
+        for target in [BalanceKind::Replicas, BalanceKind::Leaders] {
+            for topic in 0..self.topic_partitions.len() {
                 while self.balance_topic(target, topic) {}
             }
             while self.balance_all(target) {}
         }
     }
 
-    fn shares(&self, target: BalanceTarget) -> &LoadCounts {
+    fn counts_for(&self, target: BalanceKind) -> &ReplicaCounts {
         match target {
-            BalanceTarget::Replicas => &self.copies,
-            BalanceTarget::Leaders => &self.leaders,
+            BalanceKind::Replicas => &self.replicas,
+            BalanceKind::Leaders => &self.leaders,
         }
     }
 
@@ -264,39 +278,40 @@ impl<'a> Balancer<'a> {
     }
 
     /// A step for a topic. Whether one was possible.
-    fn balance_topic(&mut self, target: BalanceTarget, topic: usize) -> bool {
+    fn balance_topic(&mut self, target: BalanceKind, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self.unbalanced_pairs(|broker| self.shares(target).counts(topic, broker), only_first);
-            pairs.into_iter().any(|(from, to)| self.step(target, topic, from, to))
+            let pairs = self.unbalanced_pairs(|broker| self.counts_for(target).counts(topic, broker), only_first);
+            pairs.into_iter().any(|(from, to)| self.move_one(target, topic, from, to))
         })
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
-    fn balance_all(&mut self, target: BalanceTarget) -> bool {
+    fn balance_all(&mut self, target: BalanceKind) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self.unbalanced_pairs(|broker| (load_of(&self.shares(target).all, broker), 0), only_first);
+            let pairs =
+                self.unbalanced_pairs(|broker| (count_on(&self.counts_for(target).total, broker), 0), only_first);
             pairs.into_iter().any(|(from, to)| self.balance_pair(target, from, to))
         })
     }
 
-    fn balance_pair(&mut self, target: BalanceTarget, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_pair(&mut self, target: BalanceKind, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
-        for topic in 0..self.members.len() {
-            let shares = self.shares(target);
-            if load_of(&shares.all, from) < load_of(&shares.all, to) + 2 {
+        for topic in 0..self.topic_partitions.len() {
+            let shares = self.counts_for(target);
+            if count_on(&shares.total, from) < count_on(&shares.total, to) + 2 {
                 break;
             }
             let is_uneven = shares.counts(topic, from).0 > shares.counts(topic, to).0;
-            has_stepped |= is_uneven && self.step(target, topic, from, to);
+            has_stepped |= is_uneven && self.move_one(target, topic, from, to);
         }
         has_stepped
     }
 
     /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
-    fn step(&mut self, target: BalanceTarget, topic: usize, from: BrokerId, to: BrokerId) -> bool {
-        let members = &self.members[topic];
+    fn move_one(&mut self, target: BalanceKind, topic: usize, from: BrokerId, to: BrokerId) -> bool {
+        let members = &self.topic_partitions[topic];
         match target {
-            BalanceTarget::Replicas => {
+            BalanceKind::Replicas => {
                 let may_go = |index: &&usize| {
                     let replicas = &self.assignments[**index];
                     let crowds = || self.is_rack_taken(**index, to, Some(from));
@@ -308,13 +323,13 @@ impl<'a> Balancer<'a> {
                 let Some(index) = found.copied() else { return false };
                 self.move_replica(index, from, to);
             }
-            BalanceTarget::Leaders => {
+            BalanceKind::Leaders => {
                 let Some(path) = self.leader_chain(topic, from, to) else { return false };
                 for (index, leader) in path {
                     let replicas = &mut self.assignments[index];
                     self.leaders.remove(topic, replicas[0]);
                     self.leaders.add(topic, leader);
-                    let at = replicas.iter().position(|broker| *broker == leader).expect("who has it");
+                    let at = replicas.iter().position(|broker| *broker == leader).expect("the broker has a replica");
                     replicas[..=at].rotate_right(1);
                 }
             }
@@ -323,13 +338,14 @@ impl<'a> Balancer<'a> {
     }
 }
 
-impl Balancer<'_> {
+impl ReplicaBalancer<'_> {
     /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
     fn leader_chain(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
         let mut came_by: BTreeMap<BrokerId, (BrokerId, usize)> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
         while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
-            let led = self.members[topic].iter().filter(|index| self.assignments[**index].first() == Some(&leader));
+            let led =
+                self.topic_partitions[topic].iter().filter(|index| self.assignments[**index].first() == Some(&leader));
             for index in led {
                 let others = self.assignments[*index][1..].iter().copied().filter(|other| self.allowed.contains(other));
                 for other in others.filter(|other| *other != from) {
@@ -351,10 +367,10 @@ impl Balancer<'_> {
 }
 
 /// Puts one of the first `may_lead` replicas first: on the broker with the fewest leaders.
-fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leads: &mut BrokerCounts) {
-    let least = (0..may_lead.min(replicas.len())).min_by_key(|index| load_of(leads, replicas[*index]));
-    if let Some(index) = least {
+fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leader_counts: &mut CountPerBroker) {
+    let best = (0..may_lead.min(replicas.len())).min_by_key(|index| count_on(leader_counts, replicas[*index]));
+    if let Some(index) = best {
         replicas[..=index].rotate_right(1);
-        *leads.entry(replicas[0]).or_default() += 1;
+        *leader_counts.entry(replicas[0]).or_default() += 1;
     }
 }

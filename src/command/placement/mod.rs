@@ -10,11 +10,11 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, reassign_options};
+pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, kafka_tool_options};
 
 use crate::values::pluralize;
 use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
-use balance::Balancer;
+use balance::ReplicaBalancer;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ pub struct PartitionPlacement {
 
 /// The running brokers and the current replica assignment, from which moves are planned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ClusterLayout {
+pub struct ClusterPlacement {
     /// The running brokers, and their racks.
     pub brokers: BTreeMap<BrokerId, Option<String>>,
     /// Every partition, ordered by name.
@@ -42,7 +42,7 @@ pub struct ClusterLayout {
 
 /// The wanted assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PlacementGoal<'a> {
+pub enum ReassignmentGoal<'a> {
     /// Evenly over some brokers, or over all that run; no topics means all.
     Spread {
         topics: &'a [String],
@@ -66,22 +66,22 @@ pub enum PlacementGoal<'a> {
     },
 }
 
-impl PlacementGoal<'_> {
+impl ReassignmentGoal<'_> {
     /// The assignment that a command wants; `None` if it moves nothing, or does not name the brokers yet.
-    pub fn from_command(command: &Command) -> Option<(PlacementGoal<'_>, &ReassignOptions)> {
+    pub fn from_command(command: &Command) -> Option<(ReassignmentGoal<'_>, &ReassignOptions)> {
         let goal = match command {
-            Command::Spread { topics, .. } => PlacementGoal::Spread { topics, over: None },
+            Command::Spread { topics, .. } => ReassignmentGoal::Spread { topics, over: None },
             Command::Drain { who: BrokerSelector::Ids(brokers), leaders, .. } => {
-                PlacementGoal::Drain { brokers, only_leaders: *leaders }
+                ReassignmentGoal::Drain { brokers, only_leaders: *leaders }
             }
             Command::Topic(TopicCommand::Replicate { name, replicas, .. }) => {
-                PlacementGoal::ReplicationFactor { topic: name, count: usize::from(*replicas) }
+                ReassignmentGoal::ReplicationFactor { topic: name, count: usize::from(*replicas) }
             }
             Command::Reassign(ReassignCommand::Topic { topics, to, .. }) => {
-                PlacementGoal::Spread { topics, over: Some(to) }
+                ReassignmentGoal::Spread { topics, over: Some(to) }
             }
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
-                PlacementGoal::Explicit { partitions, to }
+                ReassignmentGoal::Explicit { partitions, to }
             }
             _ => return None,
         };
@@ -89,7 +89,7 @@ impl PlacementGoal<'_> {
     }
 }
 
-impl ClusterLayout {
+impl ClusterPlacement {
     fn topic_partitions(&self, name: &str) -> Result<Vec<&PartitionPlacement>, String> {
         let current: Vec<&PartitionPlacement> =
             self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
@@ -100,12 +100,12 @@ impl ClusterLayout {
     ///
     /// # Errors
     /// Why it is impossible.
-    pub fn plan(&self, goal: &PlacementGoal<'_>) -> Result<Vec<PartitionMove>, String> {
+    pub fn plan_moves(&self, goal: &ReassignmentGoal<'_>) -> Result<Vec<PartitionMove>, String> {
         let placed: Vec<(&PartitionPlacement, Vec<BrokerId>)> = match goal {
-            PlacementGoal::Spread { topics, over } => self.spread(topics, *over)?,
-            PlacementGoal::Drain { brokers, only_leaders } => self.drain(brokers, *only_leaders)?,
-            PlacementGoal::ReplicationFactor { topic, count } => self.with_replication_factor(topic, *count)?,
-            PlacementGoal::Explicit { partitions, to } => {
+            ReassignmentGoal::Spread { topics, over } => self.plan_spread(topics, *over)?,
+            ReassignmentGoal::Drain { brokers, only_leaders } => self.plan_drain(brokers, *only_leaders)?,
+            ReassignmentGoal::ReplicationFactor { topic, count } => self.plan_replication_factor(topic, *count)?,
+            ReassignmentGoal::Explicit { partitions, to } => {
                 let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
                 if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
                     return Err(format!("there is no broker {unknown}"));
@@ -124,7 +124,7 @@ impl ClusterLayout {
         Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
     }
 
-    fn spread(
+    fn plan_spread(
         &self,
         topics: &[String],
         over: Option<&[BrokerId]>,
@@ -145,24 +145,24 @@ impl ClusterLayout {
         if allowed.is_empty() {
             return Err("no broker runs".to_owned());
         }
-        let mut table = Balancer::new(self, &current, allowed);
+        let mut balancer = ReplicaBalancer::new(self, &current, allowed);
         if over.is_some() {
             let most = current.iter().max_by_key(|placed| placed.replicas.len());
-            if let Some(most) = most.filter(|most| most.replicas.len() > table.allowed.len()) {
+            if let Some(most) = most.filter(|most| most.replicas.len() > balancer.allowed.len()) {
                 let (replicas, brokers) =
-                    (pluralize(most.replicas.len(), "replica"), pluralize(table.allowed.len(), "broker"));
+                    (pluralize(most.replicas.len(), "replica"), pluralize(balancer.allowed.len(), "broker"));
                 let topic = &most.partition.topic;
                 return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
             }
-            table.move_to_allowed();
+            balancer.move_to_allowed();
         }
-        table.separate_racks();
-        table.balance();
-        Ok(current.into_iter().zip(table.assignments).collect())
+        balancer.separate_racks();
+        balancer.balance();
+        Ok(current.into_iter().zip(balancer.assignments).collect())
     }
 
     /// In-sync replicas take over from drained leaders before data is copied: remaining replicas come first.
-    fn drain(
+    fn plan_drain(
         &self,
         brokers: &[BrokerId],
         only_leaders: bool,
@@ -176,7 +176,7 @@ impl ClusterLayout {
             return Err("no other broker runs that could take over".to_owned());
         }
         let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
-        let mut table = Balancer::new(self, &all, others);
+        let mut balancer = ReplicaBalancer::new(self, &all, others);
         let is_touched = |placed: &PartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
         let mut leads = BTreeMap::new();
         for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
@@ -184,28 +184,28 @@ impl ClusterLayout {
         }
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
         let without =
-            |index: usize| (all[index], table.drained_assignment(index, all[index], !only_leaders, &mut leads));
+            |index: usize| (all[index], balancer.drained_assignment(index, all[index], !only_leaders, &mut leads));
         Ok(touched.into_iter().map(without).collect())
     }
 
-    fn with_replication_factor(
+    fn plan_replication_factor(
         &self,
         topic: &str,
         wanted: usize,
     ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
         self.topic_partitions(topic)?;
         let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
-        let mut table = Balancer::new(self, &all, self.brokers.keys().copied().collect());
+        let mut balancer = ReplicaBalancer::new(self, &all, self.brokers.keys().copied().collect());
         let mut placed = Vec::new();
         for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
-            table.add_replicas(index, wanted);
-            if table.assignments[index].len() < wanted {
+            balancer.add_replicas(index, wanted);
+            if balancer.assignments[index].len() < wanted {
                 let (replicas, brokers) = (pluralize(wanted, "replica"), pluralize(self.brokers.len(), "broker"));
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
                 return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
             }
-            table.remove_replicas(index, current, wanted);
-            placed.push((*current, table.assignments[index].clone()));
+            balancer.remove_replicas(index, current, wanted);
+            placed.push((*current, balancer.assignments[index].clone()));
         }
         Ok(placed)
     }

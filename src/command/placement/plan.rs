@@ -3,7 +3,7 @@
 //!
 //! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
 
-use super::{ClusterLayout, PartitionPlacement};
+use super::{ClusterPlacement, PartitionPlacement};
 use crate::values::{join_ids, pluralize};
 use crate::{PartitionArg, ReassignOptions};
 use kafkarium_engine::time::format_duration;
@@ -32,7 +32,7 @@ impl PartitionMove {
     }
 
     /// The broker from which it is copied.
-    fn source(&self) -> Option<BrokerId> {
+    fn source_broker(&self) -> Option<BrokerId> {
         self.current.leader.or(self.current.replicas.first().copied())
     }
 }
@@ -45,7 +45,7 @@ pub struct ReassignmentPlan {
     /// The most that a broker may send and receive for them, in bytes per second.
     pub throttle: Option<u64>,
     /// The most moves at once.
-    pub batch: usize,
+    pub batch_size: usize,
     /// What prevents copying, a sentence each.
     pub obstacles: Vec<String>,
 }
@@ -65,13 +65,14 @@ fn format_names(names: &[String]) -> String {
 
 impl ReassignmentPlan {
     /// A plan with the options of a command.
-    pub fn new(moves: Vec<PartitionMove>, moving: &ReassignOptions) -> ReassignmentPlan {
-        let batch = moving.batch.map_or(usize::MAX, |batch| usize::try_from(batch).unwrap_or(usize::MAX));
-        ReassignmentPlan { moves, throttle: moving.throttle.map(|rate| rate.0.0), batch, obstacles: Vec::new() }
+    pub fn new(moves: Vec<PartitionMove>, options: &ReassignOptions) -> ReassignmentPlan {
+        let batch_size =
+            options.batch.map_or(usize::MAX, |batch_size| usize::try_from(batch_size).unwrap_or(usize::MAX));
+        ReassignmentPlan { moves, throttle: options.throttle.map(|rate| rate.0.0), batch_size, obstacles: Vec::new() }
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
-    pub fn with_obstacles(self, layout: &ClusterLayout) -> ReassignmentPlan {
+    pub fn with_obstacles(self, layout: &ClusterPlacement) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves
@@ -111,13 +112,13 @@ impl ReassignmentPlan {
     /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
     pub(crate) fn duration_ms(&self, rate: u64) -> Option<u64> {
         self.copied_bytes()?;
-        let batch = self.batch.clamp(1, self.moves.len().max(1));
+        let batch = self.batch_size.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {
             let (mut sent, mut taken) = (BTreeMap::<BrokerId, u64>::new(), BTreeMap::<BrokerId, u64>::new());
             for planned in moves {
                 let size = planned.current.size_bytes.unwrap_or(0);
                 for broker in planned.added_replicas() {
-                    planned.source().into_iter().for_each(|source| *sent.entry(source).or_default() += size);
+                    planned.source_broker().into_iter().for_each(|source| *sent.entry(source).or_default() += size);
                     *taken.entry(broker).or_default() += size;
                 }
             }
@@ -171,7 +172,7 @@ impl ReassignmentPlan {
         // An estimate is not exact to the millisecond.
         let duration = format_duration(duration.div_ceil(1_000).max(1) * 1_000);
         let shown = format!("{}/s", format_bytes(rate));
-        let at_once = match self.batch {
+        let at_once = match self.batch_size {
             batch if batch < self.moves.len() => format!(", {batch} at once"),
             _ => String::new(),
         };
@@ -212,7 +213,7 @@ impl ReassignmentPlan {
         let mut lines = self.summary();
         lines.extend(self.moves.iter().map(of_one));
         if !self.moves.is_empty() {
-            let options = reassign_options(self.throttle);
+            let options = kafka_tool_options(self.throttle);
             lines.push(format!(
                 "Same as kafka-reassign-partitions.sh --bootstrap-server SERVER {options} (--output json has the FILE)"
             ));
@@ -240,13 +241,13 @@ impl ReassignmentPlan {
             "throttle": self.throttle,
             "takes_ms": self.duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
             "short": short.collect::<Vec<_>>(),
-            "reassignment": kafka_reassignment(&self.moves),
+            "reassignment": reassignment_json(&self.moves),
         })
     }
 }
 
 /// Moves as a file for `kafka-reassign-partitions.sh`.
-fn kafka_reassignment(moves: &[PartitionMove]) -> Value {
+fn reassignment_json(moves: &[PartitionMove]) -> Value {
     let partitions = moves.iter().map(|planned| {
         let PartitionArg { topic, partition } = &planned.current.partition;
         let replicas: Vec<i32> = planned.to.iter().map(|id| id.0).collect();
@@ -256,7 +257,7 @@ fn kafka_reassignment(moves: &[PartitionMove]) -> Value {
 }
 
 /// The options with which `kafka-reassign-partitions.sh` does the same.
-pub fn reassign_options(throttle: Option<u64>) -> String {
+pub fn kafka_tool_options(throttle: Option<u64>) -> String {
     let throttle = throttle.map(|rate| format!(" --throttle {rate}")).unwrap_or_default();
     format!("--execute --reassignment-json-file FILE{throttle}")
 }

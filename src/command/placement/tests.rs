@@ -16,19 +16,19 @@ fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> Partit
 }
 
 /// Brokers from 1 on, each in the rack of its letter; a blank means none.
-fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterLayout {
+fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterPlacement {
     let racks = racks.chars().zip(1..);
     let brokers = racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
-    ClusterLayout { brokers: brokers.collect(), partitions }
+    ClusterPlacement { brokers: brokers.collect(), partitions }
 }
 
-fn plan(layout: &ClusterLayout, line: &str) -> Result<Vec<PartitionMove>, String> {
+fn plan(layout: &ClusterPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
-    layout.plan(&PlacementGoal::from_command(&command).expect("it moves").0)
+    layout.plan_moves(&ReassignmentGoal::from_command(&command).expect("it moves").0)
 }
 
 /// The cluster after these moves.
-fn apply_moves(layout: &ClusterLayout, moves: &[PartitionMove]) -> ClusterLayout {
+fn apply_moves(layout: &ClusterPlacement, moves: &[PartitionMove]) -> ClusterPlacement {
     let mut layout = layout.clone();
     for planned in moves {
         let place = layout.partitions.iter_mut().find(|placed| placed.partition == planned.current.partition);
@@ -40,7 +40,7 @@ fn apply_moves(layout: &ClusterLayout, moves: &[PartitionMove]) -> ClusterLayout
 }
 
 /// The replicas and leaders on each broker.
-fn broker_counts(layout: &ClusterLayout, topic: &str) -> (Vec<usize>, Vec<usize>) {
+fn broker_counts(layout: &ClusterPlacement, topic: &str) -> (Vec<usize>, Vec<usize>) {
     let of_topic = || layout.partitions.iter().filter(|placed| placed.partition.topic.starts_with(topic));
     let all = layout.brokers.keys();
     let copies = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas.contains(broker)).count();
@@ -61,7 +61,7 @@ fn a_remaining_in_sync_replica_leads_before_anything_is_copied() {
     assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2"), Some(ids(&[1])), "the only copy");
     assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2 --leaders"), None);
     let follows = placed("orders", 0, &[1, 2, 3], &[1, 2, 3]);
-    assert_eq!(to(follows, "    ", "drain 2"), Some(ids(&[1, 3, 4])), "who leads already goes on");
+    assert_eq!(to(follows, "    ", "drain 2"), Some(ids(&[1, 3, 4])), "the current leader stays");
     assert!(plan(&layout(" ", vec![]), "drain 1").is_err(), "nobody else runs");
     assert_eq!(plan(&layout("  ", vec![]), "drain 7"), Err("there is no broker 7".to_owned()));
 }
@@ -115,8 +115,8 @@ fn a_partly_executed_plan_is_continued_not_restarted() {
 
 #[test]
 fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
-    let rack = |layout: &ClusterLayout, broker: &BrokerId| layout.brokers[broker].clone();
-    let racks = |layout: &ClusterLayout, placed: &PartitionPlacement| {
+    let rack = |layout: &ClusterPlacement, broker: &BrokerId| layout.brokers[broker].clone();
+    let racks = |layout: &ClusterPlacement, placed: &PartitionPlacement| {
         placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<BTreeSet<_>>().len()
     };
     // 1, 2, 3 are in one rack, 4 and 5 in two others.
@@ -141,7 +141,11 @@ fn more_and_fewer_replicas_leave_the_leader_where_it_is() {
     let three = layout("    ", vec![current]);
     let to =
         |line: &str| plan(&three, line).map(|moves| moves.into_iter().map(|planned| planned.to).collect::<Vec<_>>());
-    assert_eq!(to("topic replicate orders 2"), Ok(vec![ids(&[1, 3])]), "who is not in sync goes first");
+    assert_eq!(
+        to("topic replicate orders 2"),
+        Ok(vec![ids(&[1, 3])]),
+        "a replica that is not in sync is removed first"
+    );
     assert_eq!(to("topic replicate orders 1"), Ok(vec![ids(&[3])]));
     assert_eq!(to("topic replicate orders 3"), Ok(vec![]));
     assert_eq!(to("topic replicate orders 4"), Ok(vec![ids(&[1, 2, 3, 4])]));
@@ -163,8 +167,8 @@ fn a_plan_reports_its_cost() {
     let four = layout("   ", [all, vec![placed("pay", 0, &[1, 2], &[1])]].concat());
     let plan_for = |line: &str| {
         let command = parse_line(line).expect("a command");
-        let (goal, moving) = PlacementGoal::from_command(&command).expect("it moves");
-        ReassignmentPlan::new(four.plan(&goal).expect("a plan"), moving)
+        let (goal, moving) = ReassignmentGoal::from_command(&command).expect("it moves");
+        ReassignmentPlan::new(four.plan_moves(&goal).expect("a plan"), moving)
     };
     let plan = plan_for("drain 2 --throttle 1MB/s --batch 2");
     assert_eq!((plan.new_replica_count(), plan.copied_bytes()), (5, Some(5_000_000)));

@@ -24,20 +24,20 @@ pub use parse::{parse, parse_time};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordFilter {
     /// True if all tests of one of these are. Empty: true.
-    alternatives: Vec<Vec<FieldTest>>,
+    alternatives: Vec<Vec<FilterClause>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct FieldTest {
+struct FilterClause {
     is_negated: bool,
-    part: RecordPart,
-    operator: Operator,
-    operand: Operand,
+    part: FilterField,
+    operator: FilterOperator,
+    operand: FilterOperand,
 }
 
 /// The part of a record that a test compares.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum RecordPart {
+enum FilterField {
     /// The key or the value, whichever contains the text.
     Anywhere,
     Key(Vec<JsonPathStep>),
@@ -56,7 +56,7 @@ enum JsonPathStep {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Operator {
+enum FilterOperator {
     Equal,
     NotEqual,
     Less,
@@ -69,14 +69,14 @@ enum Operator {
 
 /// The value that a test compares with.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Operand {
+enum FilterOperand {
     Null,
     Text(String),
     Number(Decimal),
 }
 
 /// The value of a record at the part that a test names.
-enum FieldValue {
+enum FilterFieldValue {
     Missing,
     Null,
     Text(String),
@@ -84,118 +84,124 @@ enum FieldValue {
 }
 
 impl RecordFilter {
-    /// Whether every record meets it.
-    pub fn matches_all(&self) -> bool {
+    /// Whether every record matches the filter.
+    pub fn is_match_all(&self) -> bool {
         self.alternatives.is_empty()
     }
 
-    /// Whether a record meets it.
+    /// Whether a record matches the filter.
     pub fn matches(&self, record: &DisplayRecord) -> bool {
         self.alternatives.is_empty() || self.alternatives.iter().any(|all| all.iter().all(|test| test.matches(record)))
     }
 }
 
-impl FieldTest {
+impl FilterClause {
     fn matches(&self, record: &DisplayRecord) -> bool {
         let found = match &self.part {
-            RecordPart::Anywhere => {
-                let Operand::Text(text) = &self.operand else { return false };
+            FilterField::Anywhere => {
+                let FilterOperand::Text(text) = &self.operand else { return false };
                 let has = |field: &Option<String>| field.as_ref().is_some_and(|field| field.contains(text.as_str()));
                 return (has(&record.key) || has(&record.value)) != self.is_negated;
             }
-            RecordPart::Key(path) => value_at_path(record.key.as_deref(), path),
-            RecordPart::Value(path) => value_at_path(record.value.as_deref(), path),
-            RecordPart::Header(name) => {
+            FilterField::Key(path) => value_at_path(record.key.as_deref(), path),
+            FilterField::Value(path) => value_at_path(record.value.as_deref(), path),
+            FilterField::Header(name) => {
                 let header = record.headers.iter().find(|(key, _)| key == name);
-                header.map_or(FieldValue::Missing, |(_, value)| FieldValue::Text(value.clone()))
+                header.map_or(FilterFieldValue::Missing, |(_, value)| FilterFieldValue::Text(value.clone()))
             }
-            RecordPart::Partition => FieldValue::Number(i64::from(record.partition).into()),
-            RecordPart::Offset => FieldValue::Number(record.offset.into()),
-            RecordPart::Time => FieldValue::Number(record.timestamp_ms.into()),
+            FilterField::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
+            FilterField::Offset => FilterFieldValue::Number(record.offset.into()),
+            FilterField::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
         self.compare(&found) != self.is_negated
     }
 
-    fn compare(&self, found: &FieldValue) -> bool {
-        use Operator::{Contains, ContainsNot, Equal, NotEqual};
+    fn compare(&self, found: &FilterFieldValue) -> bool {
+        use FilterOperator::{Contains, ContainsNot, Equal, NotEqual};
         match (found, &self.operand, self.operator) {
-            (FieldValue::Missing, ..) => false,
-            (FieldValue::Null, Operand::Null, operator) => operator == Equal,
-            (_, Operand::Null, operator) => operator == NotEqual,
-            (FieldValue::Null, _, operator) => operator == NotEqual,
+            (FilterFieldValue::Missing, ..) => false,
+            (FilterFieldValue::Null, FilterOperand::Null, operator) => operator == Equal,
+            (_, FilterOperand::Null, operator) => operator == NotEqual,
+            (FilterFieldValue::Null, _, operator) => operator == NotEqual,
             (found, operand, operator @ (Contains | ContainsNot)) => {
-                found.text().contains(&operand.text()) == (operator == Contains)
+                found.to_text().contains(&operand.to_text()) == (operator == Contains)
             }
             (found, operand, operator) => {
-                let order = match (found.number(), operand) {
-                    (Some(number), Operand::Number(operand)) => number.compare(operand),
-                    (_, operand) => found.text().cmp(&operand.text()),
+                let order = match (found.to_number(), operand) {
+                    (Some(number), FilterOperand::Number(operand)) => number.compare(operand),
+                    (_, operand) => found.to_text().cmp(&operand.to_text()),
                 };
-                operator.allows(order)
+                operator.accepts_ordering(order)
             }
         }
     }
 }
 
-impl Operator {
-    fn allows(self, order: std::cmp::Ordering) -> bool {
+impl FilterOperator {
+    fn accepts_ordering(self, order: std::cmp::Ordering) -> bool {
         match self {
-            Operator::Equal => order.is_eq(),
-            Operator::NotEqual => order.is_ne(),
-            Operator::Less => order.is_lt(),
-            Operator::LessOrEqual => order.is_le(),
-            Operator::Greater => order.is_gt(),
-            Operator::GreaterOrEqual => order.is_ge(),
-            Operator::Contains | Operator::ContainsNot => false,
+            FilterOperator::Equal => order.is_eq(),
+            FilterOperator::NotEqual => order.is_ne(),
+            FilterOperator::Less => order.is_lt(),
+            FilterOperator::LessOrEqual => order.is_le(),
+            FilterOperator::Greater => order.is_gt(),
+            FilterOperator::GreaterOrEqual => order.is_ge(),
+            FilterOperator::Contains | FilterOperator::ContainsNot => false,
         }
     }
 }
 
-impl FieldValue {
-    fn text(&self) -> String {
+impl FilterFieldValue {
+    fn to_text(&self) -> String {
         match self {
-            FieldValue::Missing | FieldValue::Null => String::new(),
-            FieldValue::Text(text) => text.clone(),
-            FieldValue::Number(number) => number.to_string(),
+            FilterFieldValue::Missing | FilterFieldValue::Null => String::new(),
+            FilterFieldValue::Text(text) => text.clone(),
+            FilterFieldValue::Number(number) => number.to_string(),
         }
     }
 
-    fn number(&self) -> Option<Decimal> {
+    fn to_number(&self) -> Option<Decimal> {
         match self {
-            FieldValue::Number(number) => Some(number.clone()),
-            FieldValue::Text(text) => Decimal::parse_lenient(text.trim()),
-            FieldValue::Missing | FieldValue::Null => None,
-        }
-    }
-}
-
-impl Operand {
-    fn text(&self) -> String {
-        match self {
-            Operand::Null => "null".to_owned(),
-            Operand::Text(text) => text.clone(),
-            Operand::Number(number) => number.to_string(),
+            FilterFieldValue::Number(number) => Some(number.clone()),
+            FilterFieldValue::Text(text) => Decimal::parse_lenient(text.trim()),
+            FilterFieldValue::Missing | FilterFieldValue::Null => None,
         }
     }
 }
 
-/// What stands in a key or value at the end of a path.
-fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FieldValue {
-    let Some(field) = field else { return if path.is_empty() { FieldValue::Null } else { FieldValue::Missing } };
+impl FilterOperand {
+    fn to_text(&self) -> String {
+        match self {
+            FilterOperand::Null => "null".to_owned(),
+            FilterOperand::Text(text) => text.clone(),
+            FilterOperand::Number(number) => number.to_string(),
+        }
+    }
+}
+
+/// The value at a JSON path in a record's key or value.
+fn value_at_path(field: Option<&str>, path: &[JsonPathStep]) -> FilterFieldValue {
+    let Some(field) = field else {
+        return if path.is_empty() { FilterFieldValue::Null } else { FilterFieldValue::Missing };
+    };
     if path.is_empty() {
-        return FieldValue::Text(field.to_owned());
+        return FilterFieldValue::Text(field.to_owned());
     }
     let Some(found) = serde_json::from_str(field).ok().and_then(|json| follow_path(json, path)) else {
-        return FieldValue::Missing;
+        return FilterFieldValue::Missing;
     };
     match found.get() {
-        "null" => FieldValue::Null,
-        text if text.starts_with('"') => serde_json::from_str(text).map_or(FieldValue::Missing, FieldValue::Text),
-        text => Decimal::parse(text).map_or_else(|| FieldValue::Text(compact_json(text)), FieldValue::Number),
+        "null" => FilterFieldValue::Null,
+        text if text.starts_with('"') => {
+            serde_json::from_str(text).map_or(FilterFieldValue::Missing, FilterFieldValue::Text)
+        }
+        text => {
+            Decimal::parse(text).map_or_else(|| FilterFieldValue::Text(compact_json(text)), FilterFieldValue::Number)
+        }
     }
 }
 
-/// What stands in some JSON at the end of a path. A field's name may have dots in it, too.
+/// The JSON value at a path. A field's name may contain dots.
 fn follow_path<'j>(json: &'j RawValue, path: &[JsonPathStep]) -> Option<&'j RawValue> {
     match path {
         [] => Some(json),
@@ -254,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn every_place_can_be_tested() {
+    fn every_field_can_be_filtered() {
         for text in [
             "",
             "eu-44",
@@ -285,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_so_is_not_found() {
+    fn records_that_differ_do_not_match() {
         for text in [
             "us-",
             "key = eu",

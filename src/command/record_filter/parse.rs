@@ -4,59 +4,59 @@
 //!
 //! Not here: the evaluation (`query`).
 
-use super::{FieldTest, JsonPathStep, Operand, Operator, RecordFilter, RecordPart};
+use super::{FilterClause, FilterField, FilterOperand, FilterOperator, JsonPathStep, RecordFilter};
 use crate::decimal::Decimal;
 use crate::values::parse_duration;
 use jiff::civil::Time;
 
-const OPERATORS: [(&str, Operator); 8] = [
-    ("!=", Operator::NotEqual),
-    ("!~", Operator::ContainsNot),
-    ("<=", Operator::LessOrEqual),
-    (">=", Operator::GreaterOrEqual),
-    ("=", Operator::Equal),
-    ("<", Operator::Less),
-    (">", Operator::Greater),
-    ("~", Operator::Contains),
+const OPERATORS: [(&str, FilterOperator); 8] = [
+    ("!=", FilterOperator::NotEqual),
+    ("!~", FilterOperator::ContainsNot),
+    ("<=", FilterOperator::LessOrEqual),
+    (">=", FilterOperator::GreaterOrEqual),
+    ("=", FilterOperator::Equal),
+    ("<", FilterOperator::Less),
+    (">", FilterOperator::Greater),
+    ("~", FilterOperator::Contains),
 ];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Token {
+enum FilterToken {
     Word(String),
     Quoted(String),
-    Operator(&'static str, Operator),
+    Operator(&'static str, FilterOperator),
 }
 
-impl Token {
+impl FilterToken {
     fn is_word(&self, word: &str) -> bool {
-        matches!(self, Token::Word(text) if text.eq_ignore_ascii_case(word))
+        matches!(self, FilterToken::Word(text) if text.eq_ignore_ascii_case(word))
     }
 
     fn text(&self) -> &str {
         match self {
-            Token::Word(text) | Token::Quoted(text) => text,
-            Token::Operator(text, _) => text,
+            FilterToken::Word(text) | FilterToken::Quoted(text) => text,
+            FilterToken::Operator(text, _) => text,
         }
     }
 }
 
-fn tokenize(text: &str) -> Result<Vec<Token>, String> {
+fn tokenize(text: &str) -> Result<Vec<FilterToken>, String> {
     let mut found = Vec::new();
     let mut rest = text.trim_start();
     while let Some(first) = rest.chars().next() {
         let (token, length) = if let Some((word, operator)) = OPERATORS.iter().find(|(word, _)| rest.starts_with(word))
         {
-            (Token::Operator(word, *operator), word.len())
+            (FilterToken::Operator(word, *operator), word.len())
         } else if first == '"' {
             let Some(end) = rest[1..].find('"') else { return Err("a quote is not closed".to_owned()) };
-            (Token::Quoted(rest[1..=end].to_owned()), end + 2)
+            (FilterToken::Quoted(rest[1..=end].to_owned()), end + 2)
         } else {
             let ends = |(at, character): (usize, char)| {
                 let is_operator = OPERATORS.iter().any(|(word, _)| rest[at..].starts_with(word));
                 (character.is_whitespace() || is_operator).then_some(at)
             };
             let end = rest.char_indices().find_map(ends).unwrap_or(rest.len());
-            (Token::Word(rest[..end].to_owned()), end)
+            (FilterToken::Word(rest[..end].to_owned()), end)
         };
         found.push(token);
         rest = rest[length..].trim_start();
@@ -64,18 +64,18 @@ fn tokenize(text: &str) -> Result<Vec<Token>, String> {
     Ok(found)
 }
 
-/// Reads a condition. Times that are told as so long ago are counted back from `now_ms`, times of day are those of the user's clock,
+/// Reads a condition. Relative times are counted back from `now_ms`, times of day are those of the user's clock,
 /// `utc_offset_s` ahead of UTC. Empty text is true of every record.
 ///
 /// # Errors
-/// A few words that say what could not be read.
+/// A message that names the invalid text.
 pub fn parse(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<RecordFilter, String> {
     let tokens = tokenize(text)?;
     let mut alternatives = Vec::new();
     let mut all = Vec::new();
     let mut rest = &tokens[..];
     while !rest.is_empty() {
-        let (test, after) = parse_test(rest, now_ms, utc_offset_s)?;
+        let (test, after) = parse_clause(rest, now_ms, utc_offset_s)?;
         all.push(test);
         rest = after;
         let Some(word) = rest.first() else { break };
@@ -95,43 +95,50 @@ pub fn parse(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<RecordFilter,
     Ok(RecordFilter { alternatives })
 }
 
-fn parse_test(tokens: &[Token], now_ms: i64, utc_offset_s: i32) -> Result<(FieldTest, &[Token]), String> {
+fn parse_clause(
+    tokens: &[FilterToken],
+    now_ms: i64,
+    utc_offset_s: i32,
+) -> Result<(FilterClause, &[FilterToken]), String> {
     let (is_negated, tokens) = match tokens {
         [first, rest @ ..] if first.is_word("not") && !rest.is_empty() => (true, rest),
         _ => (false, tokens),
     };
     match tokens {
-        [Token::Word(name), Token::Operator(word, operator), rest @ ..] => {
-            let part = parse_record_part(name)?;
+        [FilterToken::Word(name), FilterToken::Operator(word, operator), rest @ ..] => {
+            let part = parse_field(name)?;
             let [operand, rest @ ..] = rest else { return Err(format!("`{word}` needs a value after it")) };
-            if let Token::Operator(operand, _) = operand {
+            if let FilterToken::Operator(operand, _) = operand {
                 return Err(format!("`{operand}` after `{word}`"));
             }
             let operand = parse_operand(&part, operand, now_ms, utc_offset_s)?;
-            Ok((FieldTest { is_negated, part, operator: *operator, operand }, rest))
+            Ok((FilterClause { is_negated, part, operator: *operator, operand }, rest))
         }
-        [Token::Word(text) | Token::Quoted(text), rest @ ..] => {
-            let operand = Operand::Text(text.clone());
-            Ok((FieldTest { is_negated, part: RecordPart::Anywhere, operator: Operator::Contains, operand }, rest))
+        [FilterToken::Word(text) | FilterToken::Quoted(text), rest @ ..] => {
+            let operand = FilterOperand::Text(text.clone());
+            Ok((
+                FilterClause { is_negated, part: FilterField::Anywhere, operator: FilterOperator::Contains, operand },
+                rest,
+            ))
         }
         [other, ..] => Err(format!("`{}` needs a field before it", other.text())),
         [] => Err("nothing to test".to_owned()),
     }
 }
 
-fn parse_record_part(name: &str) -> Result<RecordPart, String> {
+fn parse_field(name: &str) -> Result<FilterField, String> {
     let end = name.find(['.', '[']).unwrap_or(name.len());
     let (root, path) = name.split_at(end);
     match (root, path) {
-        ("key", path) => Ok(RecordPart::Key(parse_json_path(path)?)),
-        ("value", path) => Ok(RecordPart::Value(parse_json_path(path)?)),
+        ("key", path) => Ok(FilterField::Key(parse_json_path(path)?)),
+        ("value", path) => Ok(FilterField::Value(parse_json_path(path)?)),
         ("header" | "headers", path) => match path.strip_prefix('.').filter(|name| !name.is_empty()) {
-            Some(name) => Ok(RecordPart::Header(name.to_owned())),
+            Some(name) => Ok(FilterField::Header(name.to_owned())),
             None => Err("which header? header.NAME".to_owned()),
         },
-        ("partition", "") => Ok(RecordPart::Partition),
-        ("offset", "") => Ok(RecordPart::Offset),
-        ("time", "") => Ok(RecordPart::Time),
+        ("partition", "") => Ok(FilterField::Partition),
+        ("offset", "") => Ok(FilterField::Offset),
+        ("time", "") => Ok(FilterField::Time),
         _ => Err(format!("{name}: write key, value.PATH, header.NAME, partition, offset or time")),
     }
 }
@@ -161,37 +168,44 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
     Ok(steps)
 }
 
-fn parse_operand(part: &RecordPart, token: &Token, now_ms: i64, utc_offset_s: i32) -> Result<Operand, String> {
+fn parse_operand(
+    part: &FilterField,
+    token: &FilterToken,
+    now_ms: i64,
+    utc_offset_s: i32,
+) -> Result<FilterOperand, String> {
     let text = token.text();
     match (part, token) {
-        (RecordPart::Time, _) => parse_time(text, now_ms, utc_offset_s).map(|ms| Operand::Number(ms.into())),
-        (RecordPart::Partition | RecordPart::Offset, _) => {
+        (FilterField::Time, _) => parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into())),
+        (FilterField::Partition | FilterField::Offset, _) => {
             let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is no number"))?;
-            Ok(Operand::Number(number.into()))
+            Ok(FilterOperand::Number(number.into()))
         }
-        (_, Token::Quoted(text)) => Ok(Operand::Text(text.clone())),
-        (_, _) if text == "null" => Ok(Operand::Null),
-        _ => Ok(Decimal::parse_lenient(text).map_or_else(|| Operand::Text(text.to_owned()), Operand::Number)),
+        (_, FilterToken::Quoted(text)) => Ok(FilterOperand::Text(text.clone())),
+        (_, _) if text == "null" => Ok(FilterOperand::Null),
+        _ => {
+            Ok(Decimal::parse_lenient(text).map_or_else(|| FilterOperand::Text(text.to_owned()), FilterOperand::Number))
+        }
     }
 }
 
 /// A moment, in milliseconds since 1970: so long ago (`-10m`), a time of the day that was last (`12:04:31.5`), or the milliseconds.
 ///
 /// # Errors
-/// Text that is none.
+/// If the text is no time.
 pub fn parse_time(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<i64, String> {
-    let wrong = || format!("`{text}` is no time: write -10m, 12:04:31");
+    let error = || format!("`{text}` is no time: write -10m, 12:04:31");
     let ago = text.strip_prefix('-').or_else(|| text.strip_prefix('−'));
     if let Some(ago) = ago {
-        let ago = parse_duration(ago).map_err(|_| wrong())?;
-        return Ok(now_ms.saturating_sub(i64::try_from(ago.as_millis()).map_err(|_| wrong())?));
+        let ago = parse_duration(ago).map_err(|_| error())?;
+        return Ok(now_ms.saturating_sub(i64::try_from(ago.as_millis()).map_err(|_| error())?));
     }
     if !text.contains(':') {
-        return text.parse().map_err(|_| wrong());
+        return text.parse().map_err(|_| error());
     }
     let time = Time::strptime("%H:%M:%S%.f", text).or_else(|_| Time::strptime("%H:%M", text));
     // jiff reads a leap second as the second before it.
-    let time = time.ok().filter(|_| !text.contains(":60")).ok_or_else(wrong)?;
+    let time = time.ok().filter(|_| !text.contains(":60")).ok_or_else(error)?;
     const DAY_MS: i64 = 86_400_000;
     let of_day = time.duration_since(Time::midnight()).as_millis_f64().round() as i64;
     let shift_ms = i64::from(utc_offset_s) * 1_000;

@@ -171,7 +171,7 @@ impl Acl {
 
     /// Whether it applies to a client and an operation. Some operations imply others, but only in `Allow`: a client
     /// that is denied Read may still have Describe.
-    fn matches(&self, subject: AclSubject, operation: Operation) -> bool {
+    fn matches(&self, subject: AclClient, operation: Operation) -> bool {
         let matches_principal = self.principal == subject.principal || self.principal == "User:*";
         matches_principal
             && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
@@ -198,7 +198,7 @@ fn is_same_host(host: &str, other: &str) -> bool {
 
 /// A client, as ACLs identify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AclSubject<'a> {
+pub struct AclClient<'a> {
     /// Its principal, such as `User:app`.
     pub principal: &'a str,
     /// Its address, as text.
@@ -234,7 +234,7 @@ impl AccessConfig {
 
 /// A decision and its reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AccessDecision<'a> {
+pub enum AclDecision<'a> {
     /// Allowed: the principal is a super user.
     SuperUser,
     /// This ACL allows it.
@@ -250,26 +250,23 @@ pub enum AccessDecision<'a> {
     NoMatchingAllow,
 }
 
-impl AccessDecision<'_> {
+impl AclDecision<'_> {
     /// Whether the operation is allowed.
     pub fn is_allowed(self) -> bool {
-        matches!(
-            self,
-            AccessDecision::SuperUser | AccessDecision::Allowed(_) | AccessDecision::NoAclFound { allows: true }
-        )
+        matches!(self, AclDecision::SuperUser | AclDecision::Allowed(_) | AclDecision::NoAclFound { allows: true })
     }
 }
 
 /// ACLs, indexed by resource type and name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Acl>", into = "Vec<Acl>")]
-pub struct Acls {
+pub struct AclIndex {
     by_name: BTreeMap<ResourceType, BTreeMap<String, BTreeSet<Acl>>>,
 }
 
-impl FromIterator<Acl> for Acls {
-    fn from_iter<I: IntoIterator<Item = Acl>>(from: I) -> Acls {
-        let mut acls = Acls::default();
+impl FromIterator<Acl> for AclIndex {
+    fn from_iter<I: IntoIterator<Item = Acl>>(from: I) -> AclIndex {
+        let mut acls = AclIndex::default();
         for acl in from {
             acls.insert(acl);
         }
@@ -277,19 +274,19 @@ impl FromIterator<Acl> for Acls {
     }
 }
 
-impl From<Vec<Acl>> for Acls {
-    fn from(acls: Vec<Acl>) -> Acls {
+impl From<Vec<Acl>> for AclIndex {
+    fn from(acls: Vec<Acl>) -> AclIndex {
         acls.into_iter().collect()
     }
 }
 
-impl From<Acls> for Vec<Acl> {
-    fn from(acls: Acls) -> Vec<Acl> {
+impl From<AclIndex> for Vec<Acl> {
+    fn from(acls: AclIndex) -> Vec<Acl> {
         acls.iter().cloned().collect()
     }
 }
 
-impl Acls {
+impl AclIndex {
     /// Adds an ACL. False if it exists.
     pub fn insert(&mut self, acl: Acl) -> bool {
         self.by_name.entry(acl.resource).or_default().entry(acl.name.clone()).or_default().insert(acl)
@@ -328,28 +325,28 @@ impl Acls {
     pub fn authorize(
         &self,
         config: &AccessConfig,
-        subject: AclSubject,
+        subject: AclClient,
         operation: Operation,
-        on: (ResourceType, &str),
-    ) -> AccessDecision<'_> {
+        resource: (ResourceType, &str),
+    ) -> AclDecision<'_> {
         if config.super_users.contains(subject.principal) {
-            return AccessDecision::SuperUser;
+            return AclDecision::SuperUser;
         }
         let mut allows = None;
         let mut is_covered = false;
-        for acl in self.matching_resource(on.0, on.1) {
+        for acl in self.acls_for_resource(resource.0, resource.1) {
             is_covered = true;
             if acl.matches(subject, operation) {
                 match acl.permission {
-                    Permission::Deny => return AccessDecision::Denied(acl),
+                    Permission::Deny => return AclDecision::Denied(acl),
                     Permission::Allow => allows = allows.or(Some(acl)),
                 }
             }
         }
         match allows {
-            Some(acl) => AccessDecision::Allowed(acl),
-            None if is_covered => AccessDecision::NoMatchingAllow,
-            None => AccessDecision::NoAclFound { allows: config.allow_everyone_if_no_acl_found },
+            Some(acl) => AclDecision::Allowed(acl),
+            None if is_covered => AclDecision::NoMatchingAllow,
+            None => AclDecision::NoAclFound { allows: config.allow_everyone_if_no_acl_found },
         }
     }
 
@@ -358,14 +355,14 @@ impl Acls {
     pub fn authorize_by_resource_type(
         &self,
         config: &AccessConfig,
-        subject: AclSubject,
+        subject: AclClient,
         operation: Operation,
-        on: ResourceType,
+        resource: ResourceType,
     ) -> bool {
-        if self.authorize(config, subject, operation, (on, "hardcode")).is_allowed() {
+        if self.authorize(config, subject, operation, (resource, "hardcode")).is_allowed() {
             return true;
         }
-        let of_kind = self.iter().filter(|acl| acl.resource == on);
+        let of_kind = self.iter().filter(|acl| acl.resource == resource);
         // Implied operations do not count here, as in Kafka.
         let names_operation = |acl: &&Acl| matches!(acl.operation, Operation::All) || acl.operation == operation;
         let matching: Vec<&Acl> =
@@ -386,12 +383,12 @@ impl Acls {
 
     /// The ACLs whose pattern matches a resource. Their names are prefixes of the resource's name, and are looked up
     /// from the longest on. The lookup skips the names between two of them, however many ACLs there are.
-    fn matching_resource<'a, 'n>(
+    fn acls_for_resource<'a, 'n>(
         &'a self,
-        on: ResourceType,
+        resource: ResourceType,
         name: &'n str,
     ) -> impl Iterator<Item = &'a Acl> + use<'a, 'n> {
-        let of_kind = self.by_name.get(&on);
+        let of_kind = self.by_name.get(&resource);
         let mut upto = Some(Bound::Included(name));
         let prefixes = std::iter::from_fn(move || {
             loop {
@@ -439,7 +436,7 @@ mod tests {
         }
     }
 
-    fn acls(text: &str) -> Acls {
+    fn acls(text: &str) -> AclIndex {
         text.split(';').map(str::trim).filter(|one| !one.is_empty()).map(acl).collect()
     }
 
@@ -448,9 +445,9 @@ mod tests {
         AccessConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..AccessConfig::default() }
     }
 
-    const APP: AclSubject<'_> = AclSubject { principal: "User:app", host: "10.0.0.7" };
+    const APP: AclClient<'_> = AclClient { principal: "User:app", host: "10.0.0.7" };
 
-    fn is_allowed(acls: &Acls, operation: Operation, name: &str) -> bool {
+    fn is_allowed(acls: &AclIndex, operation: Operation, name: &str) -> bool {
         acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
     }
 
@@ -519,7 +516,7 @@ mod tests {
         ] {
             let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
             let decision =
-                acls.authorize(&config(false), AclSubject { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
+                acls.authorize(&config(false), AclClient { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
             assert_eq!(!decision.is_allowed(), is_denied, "{host} {client}");
         }
     }
@@ -527,16 +524,17 @@ mod tests {
     #[test]
     fn super_users_are_always_allowed_and_a_setting_decides_without_acls() {
         let acls = acls("deny User:* All topic:*; allow User:app Read group:billing");
-        let admin = AclSubject { principal: "User:admin", host: "10.0.0.7" };
-        let decide =
-            |subject, allow_everyone, on| acls.authorize(&config(allow_everyone), subject, Operation::Write, on);
-        assert_eq!(decide(admin, false, (TOPIC, "orders")), AccessDecision::SuperUser);
-        assert!(matches!(decide(APP, true, (TOPIC, "orders")), AccessDecision::Denied(_)));
+        let admin = AclClient { principal: "User:admin", host: "10.0.0.7" };
+        let decide = |subject, allow_everyone, resource| {
+            acls.authorize(&config(allow_everyone), subject, Operation::Write, resource)
+        };
+        assert_eq!(decide(admin, false, (TOPIC, "orders")), AclDecision::SuperUser);
+        assert!(matches!(decide(APP, true, (TOPIC, "orders")), AclDecision::Denied(_)));
         // An ACL for another operation also matches the group.
-        assert_eq!(decide(APP, true, (ResourceType::Group, "billing")), AccessDecision::NoMatchingAllow);
+        assert_eq!(decide(APP, true, (ResourceType::Group, "billing")), AclDecision::NoMatchingAllow);
         for allows in [true, false] {
             let verdict = decide(APP, allows, (ResourceType::Group, "shipping"));
-            assert_eq!((verdict, verdict.is_allowed()), (AccessDecision::NoAclFound { allows }, allows));
+            assert_eq!((verdict, verdict.is_allowed()), (AclDecision::NoAclFound { allows }, allows));
         }
         assert!(AccessConfig::parse_super_users("admin").is_err());
     }
@@ -564,14 +562,14 @@ mod tests {
     #[test]
     fn the_lookup_by_name_agrees_with_a_linear_search() {
         let names = ["a", "ab", "abc", "abcé", "abcè", "abd", "b", "ba", "*", "é", "éa", "zz"];
-        let mut all = Acls::default();
+        let mut all = AclIndex::default();
         for name in names {
             for pattern in [PatternType::Literal, PatternType::Prefixed] {
                 all.insert(Acl { name: name.to_owned(), pattern, ..acl("allow User:app Read topic:x") });
             }
         }
         for name in names.into_iter().chain(["", "abce", "abcéd", "c", "**", "ê"]) {
-            let mut found: Vec<&Acl> = all.matching_resource(TOPIC, name).collect();
+            let mut found: Vec<&Acl> = all.acls_for_resource(TOPIC, name).collect();
             found.sort();
             assert_eq!(found, all.iter().filter(|acl| acl.matches_resource(name)).collect::<Vec<_>>(), "{name}");
         }

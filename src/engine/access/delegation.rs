@@ -72,7 +72,7 @@ pub type DelegationTokens = BTreeMap<String, DelegationToken>;
 pub struct DelegationTokenConfig {
     /// `delegation.token.secret.key`; `None`: delegation tokens are disabled. Not in recordings.
     #[serde(skip)]
-    pub key: Option<TokenSecretKey>,
+    pub key: Option<DelegationSecretKey>,
     /// `delegation.token.max.lifetime.ms`.
     pub max_lifetime_ms: u64,
     /// `delegation.token.expiry.time.ms`.
@@ -94,18 +94,18 @@ impl Default for DelegationTokenConfig {
 
 /// `delegation.token.secret.key`.
 #[derive(Clone, PartialEq, Eq)]
-pub struct TokenSecretKey(Arc<[u8]>);
+pub struct DelegationSecretKey(Arc<[u8]>);
 
-impl fmt::Debug for TokenSecretKey {
+impl fmt::Debug for DelegationSecretKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TokenKey(..)")
     }
 }
 
-impl TokenSecretKey {
+impl DelegationSecretKey {
     /// The key from a setting; `None` if it is empty, which disables tokens.
-    pub fn new(text: &str) -> Option<TokenSecretKey> {
-        (!text.is_empty()).then(|| TokenSecretKey(text.as_bytes().into()))
+    pub fn new(text: &str) -> Option<DelegationSecretKey> {
+        (!text.is_empty()).then(|| DelegationSecretKey(text.as_bytes().into()))
     }
 
     /// A token's HMAC, which its bearer has to know (`DelegationTokenManager.createHmac`).
@@ -114,7 +114,7 @@ impl TokenSecretKey {
     }
 
     /// The credential for a login with a token: the password is the HMAC in base 64.
-    pub fn credential(&self, id: &str, hash: ScramHash) -> ScramCredential {
+    pub fn scram_credential(&self, id: &str, hash: ScramHash) -> ScramCredential {
         let rounds = NonZeroU32::new(ITERATIONS_MIN).expect("more than none");
         let salt = ScramHash::Sha256.hmac(&self.0, format!("salt of {id}").as_bytes());
         let salt = &salt.as_ref()[..SALT_BYTES];
@@ -134,17 +134,17 @@ mod tests {
 
     #[test]
     fn the_hmac_matches_kafkas_and_works_as_a_password() {
-        let key = TokenSecretKey::new("secret").expect("a key");
+        let key = DelegationSecretKey::new("secret").expect("a key");
         // printf id | openssl dgst -sha512 -hmac secret
         let hmac = key.hmac("id");
         assert_eq!((hmac.len(), format!("{key:?}").contains("secret")), (64, false));
         for hash in [ScramHash::Sha256, ScramHash::Sha512] {
-            let credential = key.credential("id", hash);
+            let credential = key.scram_credential("id", hash);
             assert!(
                 credential.matches_password(hash, &BASE64_STANDARD.encode(&hmac)) && credential.has_min_iterations()
             );
-            assert!(!key.credential("other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
+            assert!(!key.scram_credential("other", hash).matches_password(hash, &BASE64_STANDARD.encode(&hmac)));
         }
-        assert_eq!(TokenSecretKey::new(""), None);
+        assert_eq!(DelegationSecretKey::new(""), None);
     }
 }

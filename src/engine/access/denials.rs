@@ -7,9 +7,9 @@ use crate::observe::EventKind;
 use crate::time::Instant;
 use std::collections::BTreeMap;
 
-/// The minimum time between two reports of the same refusal, in milliseconds.
+/// The minimum time between two reports of the same denial, in milliseconds.
 const REPORT_INTERVAL_MS: u64 = 60_000;
-/// The number of remembered refusals; above it new ones are not reported.
+/// The number of remembered denials; above it new ones are not reported.
 const MAX_REMEMBERED: usize = 256;
 
 /// An operation that a client has no right to.
@@ -19,7 +19,7 @@ pub(crate) struct AccessDenial {
     pub resource: ResourceType,
     pub name: String,
     /// An ACL denies it. Otherwise none allows it.
-    pub is_denied: bool,
+    pub has_deny_acl: bool,
 }
 
 /// Limits the events about denied operations: it remembers those that were reported recently.
@@ -29,7 +29,7 @@ pub(super) struct DenialReporter {
 }
 
 impl DenialReporter {
-    /// The event for a refusal; `None` if it was reported recently.
+    /// The event for a denial; `None` if it was reported recently.
     pub fn report(&mut self, now: Instant, client: &ClientIdentity, denial: AccessDenial) -> Option<EventKind> {
         let is_recent = |at: &Instant| now < at.plus_millis(REPORT_INTERVAL_MS);
         let key = (client.principal.clone(), denial);
@@ -40,10 +40,10 @@ impl DenialReporter {
         if self.reported.len() >= MAX_REMEMBERED {
             return None;
         }
-        let AccessDenial { operation, resource, name, is_denied } = key.1.clone();
+        let AccessDenial { operation, resource, name, has_deny_acl } = key.1.clone();
         self.reported.insert(key, now);
         let (principal, host) = (client.principal.clone(), client.host.clone());
-        Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied })
+        Some(EventKind::AuthorizationFailed { principal, host, operation, resource, name, is_denied: has_deny_acl })
     }
 }
 
@@ -59,7 +59,7 @@ mod tests {
             operation: Operation::Write,
             resource: ResourceType::Topic,
             name: name.to_string(),
-            is_denied: false,
+            has_deny_acl: false,
         };
         let at = Instant::from_millis;
         assert!(reporter.report(at(0), &client, denial(0)).is_some());

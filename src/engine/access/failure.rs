@@ -47,7 +47,7 @@ pub enum LoginError {
     #[error("the token's signature is wrong")]
     WrongSignature,
     #[error("the token's claim {0} is missing or invalid")]
-    InvalidClaim(Claim),
+    InvalidClaim(JwtClaimName),
     #[error("the token has expired (exp)")]
     TokenExpired,
     #[error("the token is not valid yet (nbf, iat)")]
@@ -61,7 +61,7 @@ pub enum LoginError {
 }
 
 /// The name of a claim of a JWT, such as `exp`.
-pub type Claim = &'static str;
+pub type JwtClaimName = &'static str;
 
 /// A failed login.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub(super) struct LoginFailure {
 
 impl LoginError {
     /// The failure of a known user's login.
-    pub(super) fn of(self, user: &str) -> LoginFailure {
+    pub(super) fn for_user(self, user: &str) -> LoginFailure {
         LoginFailure { error: self, user: Some(user.to_owned()) }
     }
 }

@@ -11,7 +11,7 @@ const MATCH: i8 = 2;
 
 /// How a filter compares its name with an ACL's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PatternFilter {
+enum AclPatternFilter {
     /// The names are equal.
     Any,
     /// The ACL's pattern matches a resource with this name.
@@ -22,10 +22,10 @@ enum PatternFilter {
 
 /// A filter for ACLs. `None` matches any value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct AclFilter<'a> {
+pub(crate) struct AclBindingFilter<'a> {
     resource: Option<ResourceType>,
     name: Option<&'a str>,
-    pattern: PatternFilter,
+    pattern: AclPatternFilter,
     principal: Option<&'a str>,
     host: Option<&'a str>,
     operation: Option<Operation>,
@@ -41,13 +41,13 @@ macro_rules! define_constructors {
     ($($function:ident, $request:ident;)*) => {
         $(
             /// Reads a filter; `None` if it has an unknown value.
-            pub fn $function(request: &'a $request) -> Option<AclFilter<'a>> {
+            pub fn $function(request: &'a $request) -> Option<AclBindingFilter<'a>> {
                 let names = match request.pattern_type_filter {
-                    ANY => PatternFilter::Any,
-                    MATCH => PatternFilter::Match,
-                    code => PatternFilter::Exact(PatternType::from_code(code)?),
+                    ANY => AclPatternFilter::Any,
+                    MATCH => AclPatternFilter::Match,
+                    code => AclPatternFilter::Exact(PatternType::from_code(code)?),
                 };
-                Some(AclFilter {
+                Some(AclBindingFilter {
                     resource: parse_code(request.resource_type_filter, ResourceType::from_code)?,
                     name: request.resource_name_filter.as_deref(),
                     pattern: names,
@@ -61,7 +61,7 @@ macro_rules! define_constructors {
     };
 }
 
-impl<'a> AclFilter<'a> {
+impl<'a> AclBindingFilter<'a> {
     define_constructors! {
         from_describe_request, DescribeAclsRequest;
         from_delete_filter, DeleteAclsFilter;
@@ -70,15 +70,15 @@ impl<'a> AclFilter<'a> {
     /// Whether the filter matches an ACL.
     pub fn matches(&self, acl: &Acl) -> bool {
         let is_named = self.name.is_none_or(|name| match self.pattern {
-            PatternFilter::Match => match acl.pattern {
+            AclPatternFilter::Match => match acl.pattern {
                 PatternType::Literal => acl.name == name || acl.name == WILDCARD,
                 PatternType::Prefixed => name.starts_with(&acl.name),
             },
-            PatternFilter::Any | PatternFilter::Exact(_) => acl.name == name,
+            AclPatternFilter::Any | AclPatternFilter::Exact(_) => acl.name == name,
         });
         let is_pattern = match self.pattern {
-            PatternFilter::Exact(expected) => acl.pattern == expected,
-            PatternFilter::Any | PatternFilter::Match => true,
+            AclPatternFilter::Exact(expected) => acl.pattern == expected,
+            AclPatternFilter::Any | AclPatternFilter::Match => true,
         };
         is_named
             && is_pattern
@@ -135,7 +135,7 @@ mod tests {
             (None, 4, [false, false, true, true]),
         ] {
             let request = request(name, pattern);
-            let filter = AclFilter::from_describe_request(&request).expect("known codes");
+            let filter = AclBindingFilter::from_describe_request(&request).expect("known codes");
             assert_eq!(acls.each_ref().map(|acl| filter.matches(acl)), expected, "{name:?} {pattern}");
         }
     }
@@ -144,7 +144,7 @@ mod tests {
     fn everything_else_has_to_be_the_same() {
         let acl = acl("orders", PatternType::Literal);
         let matches = |request: DescribeAclsRequest| {
-            AclFilter::from_describe_request(&request).map(|filter| filter.matches(&acl))
+            AclBindingFilter::from_describe_request(&request).map(|filter| filter.matches(&acl))
         };
         let all = || request(None, ANY);
         assert_eq!(matches(all().with_principal_filter(Some(StrBytes::from_static_str("User:app")))), Some(true));

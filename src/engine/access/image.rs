@@ -1,7 +1,7 @@
 //! The metadata about access: ACLs, credentials of users, and delegation tokens. In a cluster without access control it
 //! is empty, and not part of snapshots.
 
-use crate::access::acl::Acls;
+use crate::access::acl::AclIndex;
 use crate::access::delegation::DelegationTokens;
 use crate::access::scram::ScramUsers;
 use crate::controller::record::MetadataRecord;
@@ -11,9 +11,9 @@ use std::sync::Arc;
 /// The part of the metadata image with ACLs, SCRAM credentials and delegation tokens.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct AccessImage {
+pub struct SecurityImage {
     /// The access control lists.
-    pub acls: Acls,
+    pub acls: AclIndex,
     /// The SCRAM credentials, by user.
     pub users: ScramUsers,
     /// The delegation tokens, by id.
@@ -21,9 +21,9 @@ pub struct AccessImage {
     pub tokens: DelegationTokens,
 }
 
-impl AccessImage {
+impl SecurityImage {
     /// Whether it is empty, so that snapshots can omit it.
-    pub fn is_unused(access: &Arc<AccessImage>) -> bool {
+    pub fn is_unused(access: &Arc<SecurityImage>) -> bool {
         access.acls.is_empty() && access.users.is_empty() && access.tokens.is_empty()
     }
 

@@ -9,7 +9,7 @@
 //!
 //! The cryptography is ring's. No JWT crate is used, because they read the clock, which the engine must not.
 
-use crate::access::failure::{Claim, LoginError, LoginFailure};
+use crate::access::failure::{JwtClaimName, LoginError, LoginFailure};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
@@ -18,7 +18,7 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The byte before the coordinates of a point on a curve.
-const UNCOMPRESSED: u8 = 4;
+const UNCOMPRESSED_POINT: u8 = 4;
 
 /// A JWT in its compact form (RFC 7519), before any check.
 pub(super) struct Jwt<'a> {
@@ -39,7 +39,7 @@ impl Jwt<'_> {
     }
 
     /// A claim with a time, in milliseconds of wall time; `None` if the token does not have it.
-    pub fn time_ms(&self, claim: Claim) -> Result<Option<i64>, LoginError> {
+    pub fn time_ms(&self, claim: JwtClaimName) -> Result<Option<i64>, LoginError> {
         let seconds = &self.claims[claim];
         if seconds.is_null() {
             return Ok(None);
@@ -51,14 +51,14 @@ impl Jwt<'_> {
     }
 
     /// The same for a claim that is required.
-    pub fn required_time_ms(&self, claim: Claim) -> Result<i64, LoginError> {
+    pub fn required_time_ms(&self, claim: JwtClaimName) -> Result<i64, LoginError> {
         self.time_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
     }
 }
 
 /// The user and the expiry of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TokenIdentity {
+pub(super) struct OauthIdentity {
     /// Its subject.
     pub user: String,
     /// When it expires, in milliseconds of wall time.
@@ -72,7 +72,7 @@ pub(super) fn base64url(text: &str) -> Option<Vec<u8>> {
 
 /// The required claims of a token.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ExpectedClaims {
+pub struct ExpectedJwtClaims {
     /// `sasl.oauthbearer.expected.issuer`; `None`: any.
     pub issuer: Option<String>,
     /// `sasl.oauthbearer.expected.audience`: one of these; empty: the token must not have an audience.
@@ -86,12 +86,12 @@ pub struct ExpectedClaims {
 /// The keys of an identity provider, and the required claims of its tokens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JwtValidator {
-    keys: Vec<VerificationKey>,
-    expected: ExpectedClaims,
+    keys: Vec<JwtVerificationKey>,
+    expected: ExpectedJwtClaims,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct VerificationKey {
+struct JwtVerificationKey {
     id: Option<String>,
     /// The only algorithm that it may be used with.
     algorithm: Option<String>,
@@ -110,7 +110,7 @@ enum PublicKey {
 
 /// A supported value of the header `alg`.
 #[derive(Clone, Copy)]
-enum Algorithm {
+enum JwtAlgorithm {
     Rsa(&'static RsaParameters),
     Es256,
     Es384,
@@ -122,33 +122,33 @@ struct JwkSet {
     keys: Vec<Value>,
 }
 
-impl Algorithm {
-    fn parse(name: &str) -> Result<Algorithm, LoginError> {
+impl JwtAlgorithm {
+    fn parse(name: &str) -> Result<JwtAlgorithm, LoginError> {
         Ok(match name {
-            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Algorithm::Es256,
-            "ES384" => Algorithm::Es384,
-            "EdDSA" => Algorithm::EdDsa,
+            "RS256" => JwtAlgorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => JwtAlgorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => JwtAlgorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => JwtAlgorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => JwtAlgorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => JwtAlgorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => JwtAlgorithm::Es256,
+            "ES384" => JwtAlgorithm::Es384,
+            "EdDSA" => JwtAlgorithm::EdDsa,
             "none" => return Err(LoginError::UnsignedToken),
             _ => return Err(LoginError::UnsupportedAlgorithm),
         })
     }
 }
 
-impl VerificationKey {
+impl JwtVerificationKey {
     /// Reads a key of the set; `None` if no supported algorithm uses its type.
-    fn from_jwk(jwk: &Value) -> Option<VerificationKey> {
+    fn from_jwk(jwk: &Value) -> Option<JwtVerificationKey> {
         let text = |name: &str| jwk[name].as_str();
         let decode_base64url = |name| base64url(text(name)?);
         // Java's `BigInteger` writes a leading zero, which ring refuses.
         let number =
             |name| Some(decode_base64url(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
-        let point = || Some([vec![UNCOMPRESSED], decode_base64url("x")?, decode_base64url("y")?].concat());
+        let point = || Some([vec![UNCOMPRESSED_POINT], decode_base64url("x")?, decode_base64url("y")?].concat());
         let public = match (text("kty")?, text("crv")) {
             ("RSA", _) => PublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
             ("EC", Some("P-256")) => PublicKey::P256(point()?),
@@ -158,7 +158,7 @@ impl VerificationKey {
         };
         let may_verify = text("use").is_none_or(|usage| usage == "sig")
             && jwk["key_ops"].as_array().is_none_or(|operations| operations.iter().any(|one| one == "verify"));
-        Some(VerificationKey {
+        Some(JwtVerificationKey {
             id: text("kid").map(str::to_owned),
             algorithm: text("alg").map(str::to_owned),
             may_verify,
@@ -167,16 +167,16 @@ impl VerificationKey {
     }
 
     /// Whether a token's signature is this key's; `None` if the algorithm needs another type of key.
-    fn verify(&self, algorithm: Algorithm, jwt: &Jwt) -> Option<bool> {
+    fn verify(&self, algorithm: JwtAlgorithm, jwt: &Jwt) -> Option<bool> {
         let text = jwt.signed_text.as_bytes();
         let (verifier, key): (&'static dyn VerificationAlgorithm, _) = match (algorithm, &self.public) {
-            (Algorithm::Rsa(parameters), PublicKey::Rsa { modulus, exponent }) => {
+            (JwtAlgorithm::Rsa(parameters), PublicKey::Rsa { modulus, exponent }) => {
                 let key = RsaPublicKeyComponents { n: modulus, e: exponent };
                 return Some(key.verify(parameters, text, &jwt.signature).is_ok());
             }
-            (Algorithm::Es256, PublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
-            (Algorithm::Es384, PublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
-            (Algorithm::EdDsa, PublicKey::Ed25519(key)) => (&signature::ED25519, key),
+            (JwtAlgorithm::Es256, PublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
+            (JwtAlgorithm::Es384, PublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
+            (JwtAlgorithm::EdDsa, PublicKey::Ed25519(key)) => (&signature::ED25519, key),
             _ => return None,
         };
         Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
@@ -188,10 +188,10 @@ impl JwtValidator {
     ///
     /// # Errors
     /// If it is invalid.
-    pub fn from_jwks(key_set: &str, expected: ExpectedClaims) -> Result<JwtValidator, String> {
+    pub fn from_jwks(key_set: &str, expected: ExpectedJwtClaims) -> Result<JwtValidator, String> {
         let set: JwkSet =
             serde_json::from_str(key_set).map_err(|error| format!("this is no JSON Web Key Set: {error}"))?;
-        Ok(JwtValidator { keys: set.keys.iter().filter_map(VerificationKey::from_jwk).collect(), expected })
+        Ok(JwtValidator { keys: set.keys.iter().filter_map(JwtVerificationKey::from_jwk).collect(), expected })
     }
 
     /// Whether the set has no key of a supported type.
@@ -203,20 +203,20 @@ impl JwtValidator {
     ///
     /// # Errors
     /// If the token is not valid now.
-    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<TokenIdentity, LoginFailure> {
+    pub(super) fn validate(&self, jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, LoginFailure> {
         self.check_signature(jwt)?;
         let subject = self.expected.subject.as_deref();
-        let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(trimmed).filter(|user| !user.is_empty());
+        let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(java_trim).filter(|user| !user.is_empty());
         let user =
             user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
-        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.of(user))?;
-        self.check_claims(&jwt.claims).map_err(|error| error.of(user))?;
-        Ok(TokenIdentity { user: user.to_owned(), until_ms })
+        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.for_user(user))?;
+        self.check_claims(&jwt.claims).map_err(|error| error.for_user(user))?;
+        Ok(OauthIdentity { user: user.to_owned(), until_ms })
     }
 
     fn check_signature(&self, jwt: &Jwt) -> Result<(), LoginError> {
         let name = jwt.header["alg"].as_str().ok_or(LoginError::MalformedToken)?;
-        let algorithm = Algorithm::parse(name)?;
+        let algorithm = JwtAlgorithm::parse(name)?;
         // Kafka knows one extension, `b64` (RFC 7797). A JWT needs its default.
         let is_known = |header: &Value| header == "b64" && jwt.header["b64"] != false;
         let critical = &jwt.header["crit"];
@@ -224,7 +224,7 @@ impl JwtValidator {
             return Err(LoginError::CriticalHeader);
         }
         let id = &jwt.header["kid"];
-        let fits = |key: &&VerificationKey| {
+        let fits = |key: &&JwtVerificationKey| {
             key.may_verify
                 && (id.is_null() || key.id.as_ref().is_some_and(|own| id == own))
                 && key.algorithm.as_ref().is_none_or(|own| own == name)
@@ -253,19 +253,19 @@ impl JwtValidator {
     }
 
     fn check_claims(&self, claims: &Value) -> Result<(), LoginError> {
-        let ExpectedClaims { issuer, audiences, .. } = &self.expected;
+        let ExpectedJwtClaims { issuer, audiences, .. } = &self.expected;
         if issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
             return Err(LoginError::WrongIssuer);
         }
         if audiences.is_empty() && !claims["aud"].is_null() {
             return Err(LoginError::UnexpectedAudience);
         }
-        if !audiences.is_empty() && !strings(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name)) {
+        if !audiences.is_empty() && !claim_strings(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name)) {
             return Err(LoginError::WrongAudience);
         }
         // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
         let mut scopes = BTreeSet::new();
-        if !strings(&claims["scope"]).map(trimmed).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
+        if !claim_strings(&claims["scope"]).map(java_trim).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
             return Err(LoginError::InvalidClaim("scope"));
         }
         Ok(())
@@ -273,12 +273,12 @@ impl JwtValidator {
 }
 
 /// The values of a claim that is a string or a list of strings.
-fn strings(claim: &Value) -> impl Iterator<Item = &str> {
+fn claim_strings(claim: &Value) -> impl Iterator<Item = &str> {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 
 /// As Java's `String.trim`, which removes control characters and keeps Unicode's spaces.
-fn trimmed(text: &str) -> &str {
+fn java_trim(text: &str) -> &str {
     text.trim_matches(|character| character <= ' ')
 }
 
@@ -293,11 +293,11 @@ mod tests {
     const NOW_S: i64 = 1_704_067_200;
 
     /// A valid login, of which a test changes one part.
-    struct Case {
+    struct JwtTestCase {
         jwk: Value,
         header: Value,
         claims: Value,
-        expected: ExpectedClaims,
+        expected: ExpectedJwtClaims,
     }
 
     fn encoded(bytes: impl AsRef<[u8]>) -> String {
@@ -308,13 +308,13 @@ mod tests {
         Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).expect("a key")
     }
 
-    fn log_in(change: impl FnOnce(&mut Case)) -> Result<TokenIdentity, LoginFailure> {
+    fn log_in(change: impl FnOnce(&mut JwtTestCase)) -> Result<OauthIdentity, LoginFailure> {
         let (issuer, audiences) = (Some("idp".to_owned()), vec!["kafka".to_owned()]);
-        let mut case = Case {
+        let mut case = JwtTestCase {
             jwk: json!({"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": encoded(key_pair(1).public_key())}),
             header: json!({"alg": "EdDSA", "kid": "1"}),
             claims: json!({"sub": "app", "iat": NOW_S, "exp": NOW_S + 60, "iss": "idp", "aud": ["x", "kafka"]}),
-            expected: ExpectedClaims { issuer, audiences, subject: None, clock_skew_ms: 30_000 },
+            expected: ExpectedJwtClaims { issuer, audiences, subject: None, clock_skew_ms: 30_000 },
         };
         change(&mut case);
         let key_set = json!({"keys": [{"kty": "oct", "k": "AA"}, case.jwk]}).to_string();
@@ -330,7 +330,7 @@ mod tests {
 
     #[test]
     fn a_token_names_its_user() {
-        let identity = |user: &str| Ok(TokenIdentity { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 });
+        let identity = |user: &str| Ok(OauthIdentity { user: user.to_owned(), until_ms: (NOW_S + 60) * 1_000 });
         assert_eq!(log_in(|_| ()), identity("app"));
         assert_eq!(log_in(|case| case.claims["sub"] = json!(" app\n")), identity("app"));
         assert_eq!(log_in(|case| case.expected.subject = Some("iss".to_owned())), identity("idp"));
@@ -403,12 +403,12 @@ mod tests {
         let with =
             |audience: Value| log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience));
         assert!(with(Value::Null).is_ok());
-        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.of("app")));
+        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.for_user("app")));
     }
 
     #[test]
     fn a_key_set_keeps_its_supported_keys() {
-        let read = |text: &str| JwtValidator::from_jwks(text, ExpectedClaims::default());
+        let read = |text: &str| JwtValidator::from_jwks(text, ExpectedJwtClaims::default());
         assert!(read("").is_err() && read("{}").is_err());
         assert!(read(r#"{"keys":[{"kty":"RSA"},7]}"#).expect("a key set").is_empty());
         let padded = read(r#"{"keys":[{"kty":"RSA","n":"AIA","e":"AQAB"}]}"#).expect("a key set");

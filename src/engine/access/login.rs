@@ -7,16 +7,16 @@
 //! | during an exchange | SaslAuthenticate | the connection is closed |
 //! | logged in | all; SaslHandshake starts the next login (KIP-368) | |
 //!
-//! Invariants: a client that has to log in gets no other response before its login. Each refusal has one event.
+//! Invariants: a client that has to log in gets no other response before its login. Each failed login has one event.
 //!
 //! Deviation: for an invalid request during an exchange the connection is closed without a response.
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::access::acl::AclSubject;
+use crate::access::acl::AclClient;
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::sasl_exchange::{self, CredentialStore, SaslExchange, SaslStep};
-use crate::access::{ConnectionInfo, CredentialKind, ListenerAuth, oauthbearer, principal_mapping};
+use crate::access::sasl_exchange::{self, CredentialStore, SaslServerState, SaslStepResult};
+use crate::access::{CredentialKind, ListenerAuth, SecuredConnection, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -55,8 +55,8 @@ impl ClientIdentity {
     }
 
     /// The client, as ACLs identify it.
-    pub fn acl_subject(&self) -> AclSubject<'_> {
-        AclSubject { principal: &self.principal, host: &self.host }
+    pub fn acl_subject(&self) -> AclClient<'_> {
+        AclClient { principal: &self.principal, host: &self.host }
     }
 }
 
@@ -71,7 +71,7 @@ enum AuthState {
     New {
         has_versions: bool,
     },
-    Exchange(SaslMechanism, SaslExchange),
+    Exchange(SaslMechanism, SaslServerState),
     /// It wants to log in again with another mechanism. Its next message gets the error.
     MechanismMismatch(SaslMechanism),
     /// Its token is invalid, which is reported already. Its next message gets the error.
@@ -83,7 +83,7 @@ enum AuthState {
 
 /// The result for a request.
 #[derive(Debug)]
-pub(super) enum AuthDecision {
+pub(super) enum LoginDecision {
     /// The request is handled for this client.
     Serve(Arc<ClientIdentity>),
     /// The request is part of the login, with this response.
@@ -110,7 +110,7 @@ pub(super) struct AuthContext<'a> {
 /// A connection to a secured listener.
 #[derive(Debug, Clone)]
 pub(super) struct AuthSession {
-    info: Arc<ConnectionInfo>,
+    info: Arc<SecuredConnection>,
     client: Arc<ClientIdentity>,
     state: AuthState,
     /// The mechanism of its login.
@@ -119,13 +119,13 @@ pub(super) struct AuthSession {
     expires_at: Option<Instant>,
     /// When its last repeated login started.
     last_reauth_at: Option<Instant>,
-    /// A refusal that is not reported yet, with the requested mechanism.
+    /// A failure that is not reported yet, with the requested mechanism.
     failure: Option<(Option<SaslMechanism>, LoginFailure)>,
 }
 
 impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
-    pub fn new(info: Arc<ConnectionInfo>, mapping_rules: &str) -> AuthSession {
+    pub fn new(info: Arc<SecuredConnection>, mapping_rules: &str) -> AuthSession {
         let mut client = ClientIdentity::anonymous(Some(info.host));
         let (mut state, mut failure) = (AuthState::Authenticated, None);
         match (&info.auth, &info.certificate) {
@@ -159,14 +159,14 @@ impl AuthSession {
         matches!(self.state, AuthState::Authenticated)
     }
 
-    /// The event for a refusal by the last call of [`AuthSession::on_request`].
+    /// The event for a failure in the last call of [`AuthSession::on_request`].
     pub fn take_failure(&mut self) -> Option<EventKind> {
         let (mechanism, LoginFailure { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
 
-    /// Notes a refusal for its event. A client that has logged in before is known by that login.
-    fn fail(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<LoginFailure>) {
+    /// Records a failure for its event. A client that has logged in before is known by that login.
+    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<LoginFailure>) {
         let mut failure = failure.into();
         let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
         failure.user = failure.user.or_else(|| previous.map(str::to_owned));
@@ -174,47 +174,47 @@ impl AuthSession {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> AuthDecision {
+    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> LoginDecision {
         match (request, std::mem::replace(&mut self.state, AuthState::Closing)) {
-            (_, AuthState::Closing) => AuthDecision::Close,
+            (_, AuthState::Closing) => LoginDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
             (_, AuthState::Authenticated) => self.serve_unless_expired(context.now),
             (Request::ApiVersions(_), AuthState::New { has_versions: false }) => {
                 self.state = AuthState::New { has_versions: true };
-                AuthDecision::Serve(Arc::clone(&self.client))
+                LoginDecision::Serve(Arc::clone(&self.client))
             }
             (Request::SaslAuthenticate(message), AuthState::Exchange(mechanism, exchange)) => {
                 self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
             }
             (Request::SaslAuthenticate(_), AuthState::MechanismMismatch(requested)) => {
-                self.fail(Some(requested), LoginError::MechanismChanged);
-                let was = self.mechanism.map_or("none", SaslMechanism::name);
+                self.record_failure(Some(requested), LoginError::MechanismChanged);
+                let previous = self.mechanism.map_or("none", SaslMechanism::name);
                 authentication_failed(format!(
-                    "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{was}'"
+                    "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{previous}'"
                 ))
             }
             (Request::SaslAuthenticate(_), AuthState::Rejected) => {
                 authentication_failed(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
             }
-            (_, AuthState::Rejected) => AuthDecision::Close,
+            (_, AuthState::Rejected) => LoginDecision::Close,
             _ => {
-                self.fail(None, LoginError::UnexpectedRequest);
-                AuthDecision::Close
+                self.record_failure(None, LoginError::UnexpectedRequest);
+                LoginDecision::Close
             }
         }
     }
 
-    fn serve_unless_expired(&mut self, now: Instant) -> AuthDecision {
+    fn serve_unless_expired(&mut self, now: Instant) -> LoginDecision {
         if self.expires_at.is_some_and(|end| end < now) {
-            self.fail(self.mechanism, LoginError::SessionExpired);
-            return AuthDecision::Close;
+            self.record_failure(self.mechanism, LoginError::SessionExpired);
+            return LoginDecision::Close;
         }
         self.state = AuthState::Authenticated;
-        AuthDecision::Serve(Arc::clone(&self.client))
+        LoginDecision::Serve(Arc::clone(&self.client))
     }
 
     /// Handles SaslHandshake, which selects a mechanism.
-    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> AuthDecision {
+    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> LoginDecision {
         let is_reauth = matches!(state, AuthState::Authenticated);
         let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
         let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
@@ -233,22 +233,22 @@ impl AuthSession {
             AuthState::Authenticated => self.last_reauth_at = Some(context.now),
             AuthState::New { .. } => {}
             _ => {
-                self.fail(None, LoginError::UnexpectedRequest);
-                return AuthDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
+                self.record_failure(None, LoginError::UnexpectedRequest);
+                return LoginDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
             }
         }
         let supported: Vec<SaslMechanism> =
-            mechanisms.iter().copied().filter(|one| SaslExchange::new(*one).is_some()).collect();
+            mechanisms.iter().copied().filter(|one| SaslServerState::new(*one).is_some()).collect();
         let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
-        let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslExchange::new(found)?))) else {
-            self.fail(requested.parse().ok(), LoginError::UnsupportedMechanism);
-            return AuthDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
+        let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslServerState::new(found)?))) else {
+            self.record_failure(requested.parse().ok(), LoginError::UnsupportedMechanism);
+            return LoginDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
         };
         self.state = match is_reauth && self.mechanism != Some(mechanism) {
             true => AuthState::MechanismMismatch(mechanism),
             false => AuthState::Exchange(mechanism, exchange),
         };
-        AuthDecision::Respond(response(ErrorCode::None, &supported))
+        LoginDecision::Respond(response(ErrorCode::None, &supported))
     }
 
     /// Handles SaslAuthenticate, which continues the exchange.
@@ -256,35 +256,35 @@ impl AuthSession {
         &mut self,
         context: &mut AuthContext,
         version: i16,
-        said: &[u8],
+        auth_bytes: &[u8],
         mechanism: SaslMechanism,
-        exchange: SaslExchange,
-    ) -> AuthDecision {
+        exchange: SaslServerState,
+    ) -> LoginDecision {
         let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
         let (user, final_message, until_ms, credential_kind) =
-            match exchange.evaluate(said, &context.credentials, &(context.nonce)(), context.wall_ms) {
-                Ok(SaslStep::Challenge(challenge, exchange)) => {
+            match exchange.evaluate(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
+                Ok(SaslStepResult::Challenge(challenge, exchange)) => {
                     self.state = AuthState::Exchange(mechanism, exchange);
-                    return AuthDecision::Respond(response(challenge).into());
+                    return LoginDecision::Respond(response(challenge).into());
                 }
-                Ok(SaslStep::Authenticated { user, final_message, until_ms, proof: credential_kind }) => {
+                Ok(SaslStepResult::Authenticated { user, final_message, until_ms, credential_kind }) => {
                     (user, final_message, until_ms, credential_kind)
                 }
                 // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
                 Err(failure) if mechanism == SaslMechanism::OauthBearer => {
-                    self.fail(Some(mechanism), failure);
+                    self.record_failure(Some(mechanism), failure);
                     self.state = AuthState::Rejected;
-                    return AuthDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
+                    return LoginDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
                 }
                 Err(failure) => {
                     let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
-                    self.fail(Some(mechanism), failure);
+                    self.record_failure(Some(mechanism), failure);
                     return authentication_failed(message);
                 }
             };
         let principal = format!("User:{user}");
         if self.mechanism.is_some() && self.client.principal != principal {
-            self.fail(Some(mechanism), LoginError::PrincipalChanged.of(&user));
+            self.record_failure(Some(mechanism), LoginError::PrincipalChanged.for_user(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let (was, is) = (name(&self.client.principal), name(&principal));
             return authentication_failed(format!(
@@ -294,7 +294,7 @@ impl AuthSession {
         self.client = Arc::new(ClientIdentity { principal, host: self.client.host.clone(), credential_kind });
         self.mechanism = Some(mechanism);
         let credential_ms = until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
-        let max_reauth_ms = Some(context.max_reauth_ms).filter(|most_ms| *most_ms > 0);
+        let max_reauth_ms = Some(context.max_reauth_ms).filter(|max_ms| *max_ms > 0);
         let lifetime_ms = credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
         self.expires_at = lifetime_ms.map(|lifetime_ms| context.now.plus_millis(lifetime_ms));
         self.state = AuthState::Authenticated;
@@ -302,11 +302,11 @@ impl AuthSession {
         if version >= 1 {
             response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
         }
-        AuthDecision::Respond(response.into())
+        LoginDecision::Respond(response.into())
     }
 }
 
-fn authentication_failed(reason: String) -> AuthDecision {
+fn authentication_failed(reason: String) -> LoginDecision {
     let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
-    AuthDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
+    LoginDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
 }

@@ -36,14 +36,14 @@ pub mod scram;
 
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::denials::{AccessDenial, DenialReporter};
-use crate::access::login::{AuthContext, AuthDecision, AuthSession, ClientIdentity};
-use crate::access::rules::{Authorization, Authorizer};
+use crate::access::login::{AuthContext, AuthSession, ClientIdentity, LoginDecision};
+use crate::access::rules::{Authorizer, AuthzResult};
 use crate::access::sasl_exchange::CredentialStore;
 use crate::api::RequestContext;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-pub use crate::io::{ConnectionInfo, ListenerAuth};
 use crate::io::{Ctx, Effect, RequestToken};
+pub use crate::io::{ListenerAuth, SecuredConnection};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
@@ -70,12 +70,13 @@ pub(crate) struct AccessControl {
     /// Connections to secured listeners.
     sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
-    pending: BTreeMap<RequestToken, PendingResponse>,
+    response_filters: BTreeMap<RequestToken, ResponseFilter>,
     denials: DenialReporter,
 }
 
+/// What is needed to filter the response of an authorized request, and to add the errors of its denied parts.
 #[derive(Debug, Clone)]
-struct PendingResponse {
+struct ResponseFilter {
     connection: ConnectionId,
     client: Arc<ClientIdentity>,
     /// The version of request and response.
@@ -89,7 +90,7 @@ impl AccessControl {
     pub fn on_connection_opened(
         &mut self,
         connection: ConnectionId,
-        info: Arc<ConnectionInfo>,
+        info: Arc<SecuredConnection>,
         config: &ClusterConfig,
     ) {
         self.sessions.insert(connection, AuthSession::new(info, &config.ssl_principal_mapping_rules));
@@ -108,7 +109,7 @@ impl AccessControl {
     /// Removes a closed connection.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         self.sessions.remove(&connection);
-        self.pending.retain(|_, pending| pending.connection != connection);
+        self.response_filters.retain(|_, pending| pending.connection != connection);
     }
 
     /// Checks a request before it is handled, and returns it if it is allowed. `None`: it was answered, or its connection will be closed.
@@ -134,25 +135,25 @@ impl AccessControl {
                 let credentials = CredentialStore { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.nonce(cx.rng);
-                let gate = session.on_request(
+                let auth_context = session.on_request(
                     &mut AuthContext { now, wall_ms, credentials, max_reauth_ms, nonce: random_nonce },
                     version,
                     &request,
                 );
                 session.take_failure().into_iter().for_each(|event| cx.emit(event));
-                match gate {
-                    AuthDecision::Serve(client) => client,
-                    AuthDecision::Respond(response) => {
+                match auth_context {
+                    LoginDecision::Serve(client) => client,
+                    LoginDecision::Respond(response) => {
                         cx.respond(token, response);
                         return None;
                     }
-                    AuthDecision::RespondAndClose(response) => {
+                    LoginDecision::RespondAndClose(response) => {
                         cx.respond(token, response);
-                        cx.push(Effect::CloseConnection(connection));
+                        cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }
-                    AuthDecision::Close => {
-                        cx.push(Effect::CloseConnection(connection));
+                    LoginDecision::Close => {
+                        cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }
                 }
@@ -165,18 +166,19 @@ impl AccessControl {
         let last_denial = RefCell::new(None);
         let rights = Authorizer { image, config, client: &client, last_denial: Some(&last_denial) };
         let admission = rules::authorize(&mut request, &rights, version);
-        if let Some(denial) = last_denial.take().filter(|_| !matches!(admission, Authorization::Allowed)) {
+        if let Some(denial) = last_denial.take().filter(|_| !matches!(admission, AuthzResult::Allowed)) {
             self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }
         let denied_parts = match admission {
-            Authorization::Allowed => None,
-            Authorization::Partial(denied_parts) => Some(denied_parts),
-            Authorization::Denied(response) => {
+            AuthzResult::Allowed => None,
+            AuthzResult::Partial(denied_parts) => Some(denied_parts),
+            AuthzResult::Denied(response) => {
                 reject_request(cx, &caller, &request, response);
                 return None;
             }
         };
-        self.pending.insert(token, PendingResponse { connection, client: Arc::clone(&client), version, denied_parts });
+        self.response_filters
+            .insert(token, ResponseFilter { connection, client: Arc::clone(&client), version, denied_parts });
         caller.client = Some(client);
         Some((caller, request))
     }
@@ -187,14 +189,16 @@ impl AccessControl {
         for effect in cx.effects().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {
-                    if let Some(PendingResponse { client, version, denied_parts, .. }) = self.pending.remove(token) {
+                    if let Some(ResponseFilter { client, version, denied_parts, .. }) =
+                        self.response_filters.remove(token)
+                    {
                         let rights = Authorizer { image, config, client: &client, last_denial: None };
                         rules::filter_response(response, denied_parts, &rights, version);
                         reports.extend(denied_fetch_topic(response, &rights).map(|denial| (client, denial)));
                     }
                 }
                 Effect::NoResponse { token } => {
-                    let pending = self.pending.remove(token);
+                    let pending = self.response_filters.remove(token);
                     closing.extend(pending.filter(|pending| pending.denied_parts.is_some()).map(|one| one.connection));
                 }
                 _ => {}
@@ -226,7 +230,7 @@ fn denied_fetch_topic(response: &Response, rights: &Authorizer) -> Option<Access
         _ => return None,
     };
     let name = rights.topic_name(name, id)?.to_owned();
-    Some(AccessDenial { operation: Operation::Read, resource: ResourceType::Topic, name, is_denied: false })
+    Some(AccessDenial { operation: Operation::Read, resource: ResourceType::Topic, name, has_deny_acl: false })
 }
 
 /// Refuses a request. With acks=0, the client only notices that its connection is closed (`KafkaApis.handleProduceRequest`).
@@ -237,8 +241,8 @@ fn reject_request(
     response: Response,
 ) {
     if matches!(request, Request::Produce(request) if request.acks == 0) {
-        cx.push(Effect::NoResponse { token });
-        cx.push(Effect::CloseConnection(connection));
+        cx.push_effect(Effect::NoResponse { token });
+        cx.push_effect(Effect::CloseConnection(connection));
     } else {
         cx.respond(token, response);
     }

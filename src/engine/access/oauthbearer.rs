@@ -4,7 +4,7 @@
 //! They are for tests.
 
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::jwt::{Jwt, JwtValidator, TokenIdentity};
+use crate::access::jwt::{Jwt, JwtValidator, OauthIdentity};
 
 /// The first response to an invalid token, and the message of the refusal that follows.
 pub(super) const INVALID_TOKEN_RESPONSE: &str = r#"{"status":"invalid_token"}"#;
@@ -18,28 +18,28 @@ pub(super) fn authenticate(
     message: &[u8],
     validator: Option<&JwtValidator>,
     now_ms: i64,
-) -> Result<TokenIdentity, LoginFailure> {
-    let (authorization_id, token) = bearer(message).ok_or(LoginError::MalformedMessage)?;
+) -> Result<OauthIdentity, LoginFailure> {
+    let (authorization_id, token) = parse_bearer_message(message).ok_or(LoginError::MalformedMessage)?;
     let jwt = Jwt::parse(token).ok_or(LoginError::MalformedToken)?;
     let identity = match validator {
         Some(validator) => validator.validate(&jwt, now_ms)?,
         None => validate_unsecured(&jwt, now_ms)?,
     };
     if !authorization_id.is_empty() && authorization_id.strip_prefix("a=") != Some(&identity.user) {
-        return Err(LoginError::OtherAuthorizationId.of(&identity.user));
+        return Err(LoginError::OtherAuthorizationId.for_user(&identity.user));
     }
     Ok(identity)
 }
 
 /// The authorization id and the token of a message.
-fn bearer(client_first_message: &[u8]) -> Option<(&str, &str)> {
+fn parse_bearer_message(client_first_message: &[u8]) -> Option<(&str, &str)> {
     let (authorization_id, fields) =
         std::str::from_utf8(client_first_message).ok()?.strip_prefix("n,")?.split_once(',')?;
     let (scheme, token) = fields.split('\u{1}').find_map(|field| field.strip_prefix("auth="))?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then_some((authorization_id, token.trim()))
 }
 
-fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<TokenIdentity, LoginError> {
+fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, LoginError> {
     if jwt.header["alg"] != "none" || !jwt.signature.is_empty() {
         return Err(LoginError::SignedToken);
     }
@@ -52,7 +52,7 @@ fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<TokenIdentity, LoginErro
     if jwt.time_ms("iat")?.is_some_and(|issued_ms| now_ms < issued_ms) {
         return Err(LoginError::TokenNotYetValid);
     }
-    Ok(TokenIdentity { user, until_ms })
+    Ok(OauthIdentity { user, until_ms })
 }
 
 #[cfg(test)]
@@ -74,11 +74,11 @@ pub(super) mod tests {
         let header = r#"{"alg":"none"}"#;
         let claims = r#"{"sub":"app","iat":1704067200,"exp":1704070800.5,"scope":"a"}"#;
         let identity = authenticate(&client_first_message(header, claims, ""), None, NOW_MS);
-        assert_eq!(identity, Ok(TokenIdentity { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 }));
+        assert_eq!(identity, Ok(OauthIdentity { user: "app".to_owned(), until_ms: NOW_MS + 3_600_000 }));
         assert!(authenticate(&client_first_message(header, claims, "a=app"), None, NOW_MS).is_ok());
         assert_eq!(
             authenticate(&client_first_message(header, claims, "a=admin"), None, NOW_MS),
-            Err(LoginError::OtherAuthorizationId.of("app"))
+            Err(LoginError::OtherAuthorizationId.for_user("app"))
         );
         assert_eq!(
             authenticate(&client_first_message(header, claims, ""), None, NOW_MS - 1_000),

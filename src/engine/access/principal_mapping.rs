@@ -6,7 +6,7 @@
 use crate::pattern;
 use regex_lite::Captures;
 
-enum MappingRule<'a> {
+enum PrincipalMappingRule<'a> {
     /// The complete distinguished name.
     Default,
     /// The result of a replacement.
@@ -26,7 +26,7 @@ enum CaseConversion {
 /// The error message.
 pub fn validate_rules(rules: &str) -> Result<(), String> {
     for rule in parse_rules(rules)? {
-        if let MappingRule::Replace { pattern, .. } = rule {
+        if let PrincipalMappingRule::Replace { pattern, .. } = rule {
             pattern::compile(pattern)?;
         }
     }
@@ -36,8 +36,8 @@ pub fn validate_rules(rules: &str) -> Result<(), String> {
 /// The user's name; `None` if no rule matches, and the client is refused.
 pub fn principal_name(distinguished_name: &str, rules: &str) -> Option<String> {
     parse_rules(rules).ok()?.into_iter().find_map(|rule| match rule {
-        MappingRule::Default => Some(distinguished_name.to_owned()),
-        MappingRule::Replace { pattern, replacement, case } => {
+        PrincipalMappingRule::Default => Some(distinguished_name.to_owned()),
+        PrincipalMappingRule::Replace { pattern, replacement, case } => {
             let pattern = pattern::compile(pattern).ok()?;
             let found = pattern.captures(distinguished_name)?;
             let name = expand_captures(replacement, &found);
@@ -51,13 +51,13 @@ pub fn principal_name(distinguished_name: &str, rules: &str) -> Option<String> {
 }
 
 /// Reads rules that are separated by commas. Patterns may contain commas too.
-fn parse_rules(rules: &str) -> Result<Vec<MappingRule<'_>>, String> {
+fn parse_rules(rules: &str) -> Result<Vec<PrincipalMappingRule<'_>>, String> {
     let mut found = Vec::new();
     let mut rest = rules.trim();
     while !rest.is_empty() {
         let rule;
         (rule, rest) = if let Some(behind) = rest.strip_prefix("DEFAULT") {
-            (MappingRule::Default, behind)
+            (PrincipalMappingRule::Default, behind)
         } else if let Some(behind) = rest.strip_prefix("RULE:") {
             parse_replacement(behind).ok_or_else(|| format!("Invalid rule: {rest}"))?
         } else {
@@ -75,7 +75,7 @@ fn parse_rules(rules: &str) -> Result<Vec<MappingRule<'_>>, String> {
 }
 
 /// `PATTERN/REPLACEMENT/` and an optional letter.
-fn parse_replacement(text: &str) -> Option<(MappingRule<'_>, &str)> {
+fn parse_replacement(text: &str) -> Option<(PrincipalMappingRule<'_>, &str)> {
     let (pattern, rest) = split_at_slash(text)?;
     let (replacement, rest) = split_at_slash(rest)?;
     let (case, rest) = match rest.as_bytes().first() {
@@ -83,7 +83,7 @@ fn parse_replacement(text: &str) -> Option<(MappingRule<'_>, &str)> {
         Some(b'U') => (CaseConversion::Upper, &rest[1..]),
         _ => (CaseConversion::Unchanged, rest),
     };
-    Some((MappingRule::Replace { pattern, replacement, case }, rest))
+    Some((PrincipalMappingRule::Replace { pattern, replacement, case }, rest))
 }
 
 /// Splits a text at the next slash without a backslash before it.
@@ -99,7 +99,7 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
 
 /// Inserts the groups of a match: `$1` is the first. A number without a group stays as text. A backslash escapes the
 /// next character, as in Java's `Matcher.replaceAll`.
-fn expand_captures(replacement: &str, found: &Captures) -> String {
+fn expand_captures(replacement: &str, captures: &Captures) -> String {
     let mut name = String::new();
     let mut rest = replacement;
     while let Some(at) = rest.find(['$', '\\']) {
@@ -115,14 +115,14 @@ fn expand_captures(replacement: &str, found: &Captures) -> String {
         // Uses as many digits as form a group's number: with two groups, `$12` is the first group and a 2.
         let group = (1..=digits).rev().find_map(|length| {
             let number: usize = behind[..length].parse().ok()?;
-            (number < found.len()).then_some((length, number))
+            (number < captures.len()).then_some((length, number))
         });
         let Some((length, number)) = group else {
             name.push('$');
             rest = behind;
             continue;
         };
-        name.push_str(found.get(number).map_or("", |group| group.as_str()));
+        name.push_str(captures.get(number).map_or("", |group| group.as_str()));
         rest = &behind[length..];
     }
     name + rest

@@ -13,15 +13,15 @@ use uuid::Uuid;
 
 /// A key from the operating system's random numbers. The default is all zeros, so that a seed repeats a simulated run.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct RandomKey(pub [u8; 32]);
+pub struct SecureRandomKey(pub [u8; 32]);
 
-impl fmt::Debug for RandomKey {
+impl fmt::Debug for SecureRandomKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("RandomKey(..)")
     }
 }
 
-impl RandomKey {
+impl SecureRandomKey {
     /// A nonce for SCRAM: printable, and without commas.
     pub(crate) fn nonce(&self, rng: &mut Prng) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(self.sign(rng))

@@ -9,9 +9,9 @@
 //!
 //! Invariant: the message for a refused client does not reveal whether the user exists.
 
-use crate::access::delegation::{DelegationTokens, TokenSecretKey};
+use crate::access::delegation::{DelegationSecretKey, DelegationTokens};
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::jwt::{JwtValidator, TokenIdentity};
+use crate::access::jwt::{JwtValidator, OauthIdentity};
 use crate::access::scram::{ScramCredential, ScramUsers};
 use crate::access::{CredentialKind, oauthbearer};
 use base64::Engine as _;
@@ -24,14 +24,14 @@ pub(super) struct CredentialStore<'a> {
     /// Users with passwords.
     pub users: &'a ScramUsers,
     /// Delegation tokens; `None` if they are disabled.
-    pub tokens: Option<(&'a DelegationTokens, &'a TokenSecretKey)>,
+    pub tokens: Option<(&'a DelegationTokens, &'a DelegationSecretKey)>,
     /// The identity provider's keys; `None`: OAUTHBEARER tokens are unsigned.
     pub jwt_validator: Option<&'a JwtValidator>,
 }
 
 /// The state of a SASL exchange on the broker: the message that it expects next.
 #[derive(Debug, Clone)]
-pub(super) enum SaslExchange {
+pub(super) enum SaslServerState {
     /// The client has to send its name and password.
     Plain,
     /// The client has to send its name and a nonce.
@@ -58,9 +58,9 @@ pub(super) struct ScramChallenge {
 
 /// The result of a message.
 #[derive(Debug)]
-pub(super) enum SaslStep {
+pub(super) enum SaslStepResult {
     /// The exchange continues with this message to the client.
-    Challenge(Vec<u8>, SaslExchange),
+    Challenge(Vec<u8>, SaslServerState),
     /// The client is authenticated.
     Authenticated {
         /// Its name.
@@ -70,7 +70,7 @@ pub(super) enum SaslStep {
         /// When the credentials expire, in milliseconds of wall time, if they do.
         until_ms: Option<i64>,
         /// The type of its credentials.
-        proof: CredentialKind,
+        credential_kind: CredentialKind,
     },
 }
 
@@ -94,15 +94,15 @@ pub(super) fn error_message(mechanism: SaslMechanism, error: LoginError, is_reau
     message.to_owned()
 }
 
-impl SaslExchange {
+impl SaslServerState {
     /// Starts an exchange; `None` if the mechanism is not supported here.
-    pub fn new(mechanism: SaslMechanism) -> Option<SaslExchange> {
+    pub fn new(mechanism: SaslMechanism) -> Option<SaslServerState> {
         match mechanism {
-            SaslMechanism::Plain => Some(SaslExchange::Plain),
+            SaslMechanism::Plain => Some(SaslServerState::Plain),
             SaslMechanism::ScramSha256 | SaslMechanism::ScramSha512 => {
-                Some(SaslExchange::Scram(mechanism, mechanism.scram_hash()?))
+                Some(SaslServerState::Scram(mechanism, mechanism.scram_hash()?))
             }
-            SaslMechanism::OauthBearer => Some(SaslExchange::OauthBearer),
+            SaslMechanism::OauthBearer => Some(SaslServerState::OauthBearer),
         }
     }
 
@@ -116,10 +116,10 @@ impl SaslExchange {
         store: &CredentialStore,
         nonce: &str,
         now_ms: i64,
-    ) -> Result<SaslStep, LoginFailure> {
+    ) -> Result<SaslStepResult, LoginFailure> {
         match self {
-            SaslExchange::Plain => authenticate_plain(message, store.users),
-            SaslExchange::Scram(mechanism, hash) => {
+            SaslServerState::Plain => authenticate_plain(message, store.users),
+            SaslServerState::Scram(mechanism, hash) => {
                 let first = ScramClientFirst::parse(message).ok_or(LoginError::MalformedMessage)?;
                 let found = if first.is_token { store.token_credential(&first.user, hash, now_ms) } else { None };
                 let own = store.users.get(&first.user).and_then(|credentials| credentials.get(&mechanism));
@@ -128,23 +128,23 @@ impl SaslExchange {
                 let unknown = if first.is_token { LoginError::UnknownDelegationToken } else { LoginError::UnknownUser };
                 let (user, credential, until_ms) = found.ok_or(unknown)?;
                 if !first.authorization_id.is_empty() && first.authorization_id != first.user {
-                    return Err(LoginError::OtherAuthorizationId.of(&user));
+                    return Err(LoginError::OtherAuthorizationId.for_user(&user));
                 }
                 let nonce = format!("{}{nonce}", first.nonce);
                 let salt = BASE64_STANDARD.encode(&credential.salt.0);
                 let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
                 let message = format!("{},{challenge}", first.bare);
                 let state = ScramChallenge { hash, user, credential, nonce, auth_message: message, until_ms };
-                Ok(SaslStep::Challenge(challenge.into_bytes(), SaslExchange::ScramFinal(Box::new(state))))
+                Ok(SaslStepResult::Challenge(challenge.into_bytes(), SaslServerState::ScramFinal(Box::new(state))))
             }
-            SaslExchange::ScramFinal(state) => state.verify_proof(message),
-            SaslExchange::OauthBearer => {
-                let TokenIdentity { user, until_ms } = oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
-                Ok(SaslStep::Authenticated {
+            SaslServerState::ScramFinal(state) => state.verify_proof(message),
+            SaslServerState::OauthBearer => {
+                let OauthIdentity { user, until_ms } = oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
+                Ok(SaslStepResult::Authenticated {
                     user,
                     final_message: Vec::new(),
                     until_ms: Some(until_ms),
-                    proof: CredentialKind::Own,
+                    credential_kind: CredentialKind::Own,
                 })
             }
         }
@@ -161,12 +161,12 @@ impl CredentialStore<'_> {
     ) -> Option<(String, ScramCredential, Option<i64>)> {
         let (tokens, key) = self.tokens?;
         let token = tokens.get(id).filter(|token| !token.is_expired(now_ms))?;
-        Some((token.owner_name().to_owned(), key.credential(id, hash), Some(token.expires_ms)))
+        Some((token.owner_name().to_owned(), key.scram_credential(id, hash), Some(token.expires_ms)))
     }
 }
 
 /// `[identity] NUL user NUL password`.
-fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStep, LoginFailure> {
+fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResult, LoginFailure> {
     let parts = std::str::from_utf8(message).ok().map(|text| text.split('\0').collect::<Vec<_>>());
     let [authorization_id, user, password] =
         parts.as_deref().and_then(exactly_three).ok_or(LoginError::MalformedMessage)?;
@@ -180,16 +180,16 @@ fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStep, Lo
     let mut hashes = credentials.filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
     // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
     if !hashes.any(|(hash, credential)| credential.matches_password(hash, password)) {
-        return Err(LoginError::WrongPassword.of(user));
+        return Err(LoginError::WrongPassword.for_user(user));
     }
     if !authorization_id.is_empty() && authorization_id != user {
-        return Err(LoginError::OtherAuthorizationId.of(user));
+        return Err(LoginError::OtherAuthorizationId.for_user(user));
     }
-    Ok(SaslStep::Authenticated {
+    Ok(SaslStepResult::Authenticated {
         user: user.to_owned(),
         final_message: Vec::new(),
         until_ms: None,
-        proof: CredentialKind::Own,
+        credential_kind: CredentialKind::Own,
     })
 }
 
@@ -232,23 +232,23 @@ fn unescape_name(name: &str) -> Option<String> {
 }
 
 impl ScramChallenge {
-    fn verify_proof(self, message: &[u8]) -> Result<SaslStep, LoginFailure> {
-        let invalid = || LoginError::MalformedMessage.of(&self.user);
+    fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, LoginFailure> {
+        let invalid = || LoginError::MalformedMessage.for_user(&self.user);
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
-        let (without_proof, proof) = text.rsplit_once(",p=").ok_or_else(invalid)?;
-        let proof = BASE64_STANDARD.decode(proof).map_err(|_| invalid())?;
+        let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
+        let credential_kind = BASE64_STANDARD.decode(credential_kind).map_err(|_| invalid())?;
         // Only the end is compared, as in Kafka: librdkafka before 2.6.1 repeats its own nonce before both.
         if !scram_field(without_proof.as_bytes(), "r").is_some_and(|nonce| nonce.ends_with(&self.nonce)) {
             return Err(invalid());
         }
         let messages = format!("{},{without_proof}", self.auth_message);
-        if !self.credential.verify_proof(self.hash, &messages, &proof) {
-            return Err(LoginError::WrongPassword.of(&self.user));
+        if !self.credential.verify_proof(self.hash, &messages, &credential_kind) {
+            return Err(LoginError::WrongPassword.for_user(&self.user));
         }
         let signature = self.credential.server_signature(self.hash, &messages);
         let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
-        let proof = if self.until_ms.is_some() { CredentialKind::Delegated } else { CredentialKind::Own };
-        Ok(SaslStep::Authenticated { user: self.user, final_message, until_ms: self.until_ms, proof })
+        let credential_kind = if self.until_ms.is_some() { CredentialKind::Delegated } else { CredentialKind::Own };
+        Ok(SaslStepResult::Authenticated { user: self.user, final_message, until_ms: self.until_ms, credential_kind })
     }
 }
 
@@ -271,7 +271,7 @@ pub(super) mod tests {
         BTreeMap::from([("user".to_owned(), BTreeMap::from(credentials))])
     }
 
-    /// The answer to a challenge from a client that knows the password.
+    /// The response to a challenge from a client that knows the password.
     pub fn client_final_message(hash: ScramHash, first: &str, challenge: &[u8], password: &str) -> String {
         client_final_with_prefix("", hash, first, challenge, password)
     }
@@ -289,8 +289,8 @@ pub(super) mod tests {
         format!("{message},p={}", BASE64_STANDARD.encode(proof))
     }
 
-    fn begin(mechanism: SaslMechanism) -> SaslExchange {
-        SaslExchange::new(mechanism).expect("it is spoken")
+    fn begin(mechanism: SaslMechanism) -> SaslServerState {
+        SaslServerState::new(mechanism).expect("it is spoken")
     }
 
     const INVALID: &str =
@@ -299,15 +299,15 @@ pub(super) mod tests {
     const PROOF: &str =
         "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
 
-    fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslExchange), LoginFailure> {
+    fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), LoginFailure> {
         match begin(SaslMechanism::ScramSha256).evaluate(
             first.as_bytes(),
             &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
             NONCE,
             0,
         )? {
-            SaslStep::Challenge(challenge, exchange) => Ok((challenge, exchange)),
-            SaslStep::Authenticated { user, .. } => panic!("{user} has shown nothing yet"),
+            SaslStepResult::Challenge(challenge, exchange) => Ok((challenge, exchange)),
+            SaslStepResult::Authenticated { user, .. } => panic!("{user} has shown nothing yet"),
         }
     }
 
@@ -321,7 +321,9 @@ pub(super) mod tests {
         let next = exchange
             .evaluate(PROOF.as_bytes(), &CredentialStore { users: &users(), tokens: None, jwt_validator: None }, "", 0)
             .expect("the right proof");
-        let SaslStep::Authenticated { user, final_message, .. } = next else { panic!("nothing more is to be said") };
+        let SaslStepResult::Authenticated { user, final_message, .. } = next else {
+            panic!("the exchange is complete")
+        };
         assert_eq!(
             (user.as_str(), final_message.as_slice()),
             ("user", &b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="[..])
@@ -340,7 +342,7 @@ pub(super) mod tests {
             "",
             0,
         );
-        assert!(matches!(next, Ok(SaslStep::Authenticated { user, .. }) if user == "user"));
+        assert!(matches!(next, Ok(SaslStepResult::Authenticated { user, .. }) if user == "user"));
     }
 
     #[test]
@@ -375,7 +377,7 @@ pub(super) mod tests {
         }
         assert_eq!(
             send_client_first("n,a=admin,n=user,r=abc").expect_err("another"),
-            LoginError::OtherAuthorizationId.of("user")
+            LoginError::OtherAuthorizationId.for_user("user")
         );
         assert!(send_client_first("n,a=user,n=user,r=abc").is_ok());
         assert_eq!(unescape_name("a=2Cb=3D2C").as_deref(), Some("a,b=2C"));
@@ -383,7 +385,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_delegation_token_authenticates_its_owner_until_it_expires() {
-        let key = TokenSecretKey::new("secret").expect("a key");
+        let key = DelegationSecretKey::new("secret").expect("a key");
         let token = DelegationToken {
             id: "7c0a".to_owned(),
             owner: "User:app".to_owned(),
@@ -400,12 +402,14 @@ pub(super) mod tests {
             begin(SaslMechanism::ScramSha512).evaluate(message.as_bytes(), &store, NONCE, now_ms)
         };
         assert!(first("7c0a", 1_001).is_err() && first("user", 0).is_err(), "expired, and no token");
-        let Ok(SaslStep::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
+        let Ok(SaslStepResult::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
         let password = BASE64_STANDARD.encode(key.hmac("7c0a"));
         let last = client_final_message(ScramHash::Sha512, "n=7c0a,r=abc,tokenauth=true", &challenge, &password);
         let step = exchange.evaluate(last.as_bytes(), &store, "", 1_000).expect("the right proof");
-        let SaslStep::Authenticated { user, until_ms, proof, .. } = step else { panic!("nothing more is to be said") };
-        assert_eq!((user.as_str(), until_ms, proof), ("app", Some(1_000), CredentialKind::Delegated));
+        let SaslStepResult::Authenticated { user, until_ms, credential_kind, .. } = step else {
+            panic!("the exchange is complete")
+        };
+        assert_eq!((user.as_str(), until_ms, credential_kind), ("app", Some(1_000), CredentialKind::Delegated));
     }
 
     #[test]
@@ -419,15 +423,15 @@ pub(super) mod tests {
             )
         };
         assert!(
-            matches!(evaluate("\0user\0pencil"), Ok(SaslStep::Authenticated { user, final_message, .. }) if user == "user" && final_message.is_empty())
+            matches!(evaluate("\0user\0pencil"), Ok(SaslStepResult::Authenticated { user, final_message, .. }) if user == "user" && final_message.is_empty())
         );
         assert!(evaluate("user\0user\0pencil").is_ok());
         for (said, failure) in [
-            ("\0user\0pen", LoginError::WrongPassword.of("user")),
+            ("\0user\0pen", LoginError::WrongPassword.for_user("user")),
             ("\0nobody\0pencil", LoginError::UnknownUser.into()),
             ("\0\0pencil", LoginError::EmptyUser.into()),
             ("\0user\0", LoginError::EmptyPassword.into()),
-            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.of("user")),
+            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.for_user("user")),
             ("user", LoginError::MalformedMessage.into()),
             ("a\0b\0c\0d", LoginError::MalformedMessage.into()),
         ] {

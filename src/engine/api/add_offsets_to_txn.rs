@@ -4,11 +4,11 @@
 //! That partition follows from the number of partitions, so it can be added before the topic exists (as in Kafka's
 //! `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's coordinator afterwards.
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::group::{self, OFFSETS_TOPIC};
 use crate::io::Ctx;
-use crate::txn::AfterCommit;
+use crate::txn::TxnWriteFollowUp;
 use crate::txn::responses::add_offsets_response;
 use kafka_protocol::messages::AddOffsetsToTxnRequest;
 use kafkarium_protocol::error::ErrorCode;
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Adds a group's partition.
-impl BrokerApi for AddOffsetsToTxnRequest {
+impl BrokerHandler for AddOffsetsToTxnRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
         let version = header.version;
         let partition = match group::partition_of(&broker.image, &request.group_id) {
@@ -39,7 +39,7 @@ impl BrokerApi for AddOffsetsToTxnRequest {
                     None => Ok(true),
                     Some(next) => {
                         let response = add_offsets_response(version, ErrorCode::None).into();
-                        shard.write(cx, context, id, Some(next), AfterCommit::Respond { token, response });
+                        shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
                         Ok(false)
                     }
                 }

@@ -2,7 +2,7 @@
 //! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
 //! asks whether they were added (KIP-890).
 
-use crate::api::{RequestContext, TransactionApi};
+use crate::api::{RequestContext, TransactionHandler};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
@@ -10,7 +10,7 @@ use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
 use crate::txn::responses::txn_error_for_version;
-use crate::txn::{AddPartitionsResult, AddRequester, AfterCommit, TransactionCoordinators};
+use crate::txn::{AddPartitionsRequester, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp};
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -30,7 +30,7 @@ use std::sync::Arc;
 const BROKERS_FROM: i16 = 4;
 
 /// Adds partitions for a client, or for a broker that uses the public API.
-impl TransactionApi for AddPartitionsToTxnRequest {
+impl TransactionHandler for AddPartitionsToTxnRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -60,7 +60,14 @@ impl TransactionApi for AddPartitionsToTxnRequest {
             request.transactions.iter().map(one).collect()
         };
         let client_version = if header.version < BROKERS_FROM { 0 } else { EPOCH_BUMP_VERSION };
-        add_all(txns, cx, context, AddRequester::Client(token, header.version), client_version, &requested);
+        add_for_transactions(
+            txns,
+            cx,
+            context,
+            AddPartitionsRequester::Client(token, header.version),
+            client_version,
+            &requested,
+        );
     }
 }
 
@@ -74,16 +81,18 @@ fn flatten_partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition>
 
 impl Broker {
     /// Adds partitions for a leader, or verifies them.
-    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: WireRequest) {
-        self.with_txns(cx, |txns, cx, context| add_all(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested]));
+    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddPartitionsRequester, requested: WireRequest) {
+        self.with_txns(cx, |txns, cx, context| {
+            add_for_transactions(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested])
+        });
     }
 }
 
-fn add_all(
+fn add_for_transactions(
     txns: &mut TransactionCoordinators,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
-    origin: AddRequester,
+    origin: AddPartitionsRequester,
     client_version: i16,
     requested: &[WireRequest],
 ) {
@@ -94,10 +103,10 @@ fn add_all(
     let mut results: Vec<AddPartitionsResult> = requested.iter().map(empty_result).collect();
     let mut is_refused = vec![false; requested.len()];
     for (at, requested) in requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only) {
-        let is_client = matches!(origin, AddRequester::Client(_, version) if version < BROKERS_FROM);
-        is_refused[at] = record_errors(context.env.image, requested, is_client, &mut results[at]);
+        let is_client = matches!(origin, AddPartitionsRequester::Client(_, version) if version < BROKERS_FROM);
+        is_refused[at] = reject_invalid_partitions(context.env.image, requested, is_client, &mut results[at]);
     }
-    let request = txns.shared.begin_add(origin, results);
+    let request = txns.shared.begin_add_partitions(origin, results);
     for (index, requested) in requested.iter().enumerate() {
         if is_refused[index] {
             txns.shared.set_add_results(request, index, |_| ErrorCode::OperationNotAttempted);
@@ -109,8 +118,8 @@ fn add_all(
     }
 }
 
-/// Notes missing partitions, and those of internal topics, which clients may not add: then none of the transaction's are added.
-fn record_errors(
+/// Records missing partitions, and those of internal topics, which clients may not add: then none of the transaction's are added.
+fn reject_invalid_partitions(
     image: &MetadataImage,
     requested: &WireRequest,
     is_client: bool,
@@ -143,7 +152,7 @@ fn verify_partitions(
             return Err(ErrorCode::InvalidRequest);
         }
         let shard = txns.shard(context, &requested.transactional_id)?;
-        shard.state_for_verification(&requested.transactional_id)?.verify(producer, partition)
+        shard.state_for_verification(&requested.transactional_id)?.verify_partition(producer, partition)
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));
     let results: BTreeMap<&TopicPartition, ErrorCode> = requested.partitions.iter().map(checked).collect();
@@ -170,7 +179,7 @@ fn add_to_transaction(
         match state.add_partitions(producer, &partitions, client_version, cx.wall.0)? {
             None => Ok(true),
             Some(next) => {
-                shard.write(cx, context, id, Some(next), AfterCommit::CompleteAdd { request, index });
+                shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::CompleteAdd { request, index });
                 Ok(false)
             }
         }

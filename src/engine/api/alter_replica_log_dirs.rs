@@ -5,9 +5,9 @@
 //! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
 use crate::api::describe_log_dirs::find_log_dir;
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -15,7 +15,7 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsRe
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 
-impl ReplicaApi for AlterReplicaLogDirsRequest {
+impl ReplicaHandler for AlterReplicaLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -40,7 +40,7 @@ fn alter_log_dir(
 ) -> Result<(), ErrorCode> {
     let dir = find_log_dir(env, path).ok_or(ErrorCode::LogDirNotFound)?;
     let id = PartitionId::new(resolve_topic(env.image, topic, uuid::Uuid::nil())?, partition);
-    match replicas.find_replica(env, id, -1, ReplicaAccess::AnyReplica) {
+    match replicas.find_replica(env, id, -1, RequiredReplicaRole::AnyReplica) {
         Ok(_) => replicas.move_to_dir(cx, id, dir),
         // Kafka uses this code only here.
         Err(ErrorCode::NotLeaderOrFollower) => {

@@ -1,11 +1,11 @@
 //! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and members of a consumer
 //! group. Classic groups are not found.
 
-use crate::api::{GroupApi, RequestContext, visible};
+use crate::api::{GroupHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::consumer::record::{ConsumerMember, Partitions};
+use crate::group::consumer::record::{ConsumerGroupMember, PartitionSet};
 use crate::group::consumer::update::select_assignor;
 use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// The first version with a member's protocol.
 const MEMBER_TYPE_FROM: i16 = 1;
 
-impl GroupApi for ConsumerGroupDescribeRequest {
+impl GroupHandler for ConsumerGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -34,7 +34,7 @@ impl GroupApi for ConsumerGroupDescribeRequest {
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.group_for_read(context, GroupKind::Consumer, id) {
                 Ok(group) => describe_group(context, &group.consumer, header.version),
-                Err((error, message)) => error_group(error, message),
+                Err((error, message)) => group_error_entry(error, message),
             };
             described.authorized_operations =
                 visible::group_operations(request.include_authorized_operations, described.error_code);
@@ -45,7 +45,7 @@ impl GroupApi for ConsumerGroupDescribeRequest {
     }
 }
 
-fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
 }
 
@@ -63,7 +63,7 @@ fn describe_member(
     metadata: &MetadataImage,
     group: &ConsumerGroupImage,
     id: &Arc<str>,
-    member: &ConsumerMember,
+    member: &ConsumerGroupMember,
     version: i16,
 ) -> Member {
     let nullable = |value: &Option<Arc<str>>| value.as_deref().map(text);
@@ -77,8 +77,8 @@ fn describe_member(
         .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(text(name))).collect())
         // Empty and not null if there is none, as in Kafka.
         .with_subscribed_topic_regex(Some(nullable(&member.regex).unwrap_or_default()))
-        .with_assignment(describe_assignment(metadata, &group.current(id).assigned))
-        .with_target_assignment(describe_assignment(metadata, &group.target(id)));
+        .with_assignment(describe_assignment(metadata, &group.current_assignment(id).assigned))
+        .with_target_assignment(describe_assignment(metadata, &group.target_assignment(id)));
     if version < MEMBER_TYPE_FROM {
         return described;
     }
@@ -86,7 +86,7 @@ fn describe_member(
 }
 
 /// Partitions of topics that still exist.
-fn describe_assignment(metadata: &MetadataImage, partitions: &Partitions) -> Assignment {
+fn describe_assignment(metadata: &MetadataImage, partitions: &PartitionSet) -> Assignment {
     let topics = partitions.iter().filter_map(|(id, numbers)| {
         let topic = metadata.topics.get(id)?;
         Some(

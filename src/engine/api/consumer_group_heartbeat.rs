@@ -2,7 +2,7 @@
 //! gets its assignment, and leaves. From version 1 on clients choose their member ids, and can subscribe with a regular
 //! expression.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::controller::features::GROUP_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
@@ -10,7 +10,7 @@ use crate::group::consumer::assignor::Assignor;
 use crate::group::consumer::handlers::heartbeat_error_response;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
-use crate::group::consumer::record::Partitions;
+use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::update::{ConsumerHeartbeat, GroupError};
 use crate::group::responses::client_host;
 use crate::io::Ctx;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 const CLIENT_MEMBER_ID_FROM: i16 = 1;
 
 /// Passes a member's heartbeat to its group.
-impl GroupApi for ConsumerGroupHeartbeatRequest {
+impl GroupHandler for ConsumerGroupHeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -33,7 +33,7 @@ impl GroupApi for ConsumerGroupHeartbeatRequest {
         &RequestContext { token, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
-        let api_error = if context.env.image.feature(GROUP_VERSION) < 1 {
+        let api_error = if context.env.image.feature_level(GROUP_VERSION) < 1 {
             Some(GroupError::new(ErrorCode::UnsupportedVersion, ""))
         } else {
             validate_request(context, header.version, request).err()
@@ -43,7 +43,7 @@ impl GroupApi for ConsumerGroupHeartbeatRequest {
         }
         let heartbeat = ConsumerHeartbeat { client: client.clone(), ..parse_heartbeat(cx, header, request) };
         let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            shard.consumer_heartbeat(cx, context, group, &heartbeat, token);
+            shard.handle_consumer_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
             cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));
@@ -120,7 +120,7 @@ fn parse_heartbeat(cx: &mut Ctx, header: &RequestHeader, request: &ConsumerGroup
         let topic = |topic: &kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions| {
             (TopicId(topic.topic_id), topic.partitions.iter().copied().collect())
         };
-        filled.map(topic).collect::<Partitions>()
+        filled.map(topic).collect::<PartitionSet>()
     });
     ConsumerHeartbeat {
         member: match request.member_id.as_str() {

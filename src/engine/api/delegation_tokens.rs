@@ -10,10 +10,10 @@
 
 use crate::access::CredentialKind;
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::{DelegationToken, TokenSecretKey, split_principal};
+use crate::access::delegation::{DelegationSecretKey, DelegationToken, split_principal};
 use crate::access::login::ClientIdentity;
 use crate::access::rules::Authorizer;
-use crate::api::{BrokerApi, MetadataView, RequestContext};
+use crate::api::{BrokerHandler, MetadataView, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
 use bytes::Bytes;
@@ -34,7 +34,7 @@ const REQUESTER_FROM: i16 = 3;
 pub(crate) fn token_requester<'a>(
     view: &MetadataView<'a>,
     caller: &'a RequestContext,
-) -> Result<(&'a TokenSecretKey, &'a ClientIdentity), ErrorCode> {
+) -> Result<(&'a DelegationSecretKey, &'a ClientIdentity), ErrorCode> {
     let key = view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
     let client = caller.login.as_deref().filter(|client| client.credential_kind == CredentialKind::Own);
     Ok((key, client.ok_or(ErrorCode::DelegationTokenRequestNotAllowed)?))
@@ -45,7 +45,7 @@ pub(crate) fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestCon
     Authorizer::for_client(view.image, view.config, caller.client.as_deref())
 }
 
-impl BrokerApi for DescribeDelegationTokenRequest {
+impl BrokerHandler for DescribeDelegationTokenRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let response = describe_tokens(&broker.metadata_view(), &caller, &request);
         let response =
@@ -78,7 +78,7 @@ fn describe_tokens(
     Ok(DescribeDelegationTokenResponse::default().with_tokens(tokens))
 }
 
-fn describe_token(token: &DelegationToken, key: &TokenSecretKey, version: i16) -> DescribedDelegationToken {
+fn describe_token(token: &DelegationToken, key: &DelegationSecretKey, version: i16) -> DescribedDelegationToken {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let renewer = |principal: &String| {
         let (kind, name) = split_principal(principal);

@@ -3,10 +3,10 @@
 //! Invariant: no record at or above the high watermark is deleted. The response is sent when the log start offset of
 //! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
 
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor};
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_protocol::error::ErrorCode;
@@ -17,7 +17,7 @@ use kafkarium_protocol::topic_names;
 const HIGH_WATERMARK: i64 = -1;
 
 /// Raises log start offsets, and responds when the followers have done so too.
-impl ReplicaApi for DeleteRecordsRequest {
+impl ReplicaHandler for DeleteRecordsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -44,11 +44,11 @@ impl ReplicaApi for DeleteRecordsRequest {
                     .with_partition_index(requested.partition_index)
                     .with_low_watermark(-1);
                 match outcome {
-                    Ok((partition, offset)) => parked.push(ParkedPartition {
+                    Ok((partition, offset)) => parked.push(PartitionWait {
                         at: (topic_at, partition_at),
                         partition,
                         offset,
-                        wait_for: WaitFor::Deleted,
+                        wait_for: WaitCondition::Deleted,
                         is_done: false,
                     }),
                     Err(error) => result.error_code = error.code(),
@@ -62,7 +62,7 @@ impl ReplicaApi for DeleteRecordsRequest {
         let deadline = cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         let waits: Vec<PartitionId> = parked.iter().map(|entry| entry.partition).collect();
         if replicas
-            .park(cx, token, connection, Some(deadline), PendingResponse::DeleteRecords(response), parked)
+            .park(cx, token, connection, Some(deadline), ParkedResponse::DeleteRecords(response), parked)
             .is_some()
         {
             for id in waits {
@@ -80,7 +80,7 @@ fn delete_on_leader(
     id: PartitionId,
     requested: i64,
 ) -> Result<i64, ErrorCode> {
-    let replica = replicas.find_replica(env, id, -1, ReplicaAccess::Leader)?;
+    let replica = replicas.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
     if !replica.config.cleanup_delete {
         return Err(ErrorCode::PolicyViolation);
     }

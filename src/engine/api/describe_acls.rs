@@ -1,8 +1,8 @@
 //! DescribeAcls (key 29, versions 1 to 3).
 
 use crate::access::acl::Acl;
-use crate::access::filter::AclFilter;
-use crate::api::{ImageApi, MetadataView};
+use crate::access::filter::AclBindingFilter;
+use crate::api::{MetadataHandler, MetadataView};
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -16,12 +16,12 @@ pub(crate) fn error_response(error: ErrorCode, message: &'static str) -> Describ
 }
 
 /// Responds with the ACLs that match the filter, by resource.
-impl ImageApi for DescribeAclsRequest {
+impl MetadataHandler for DescribeAclsRequest {
     fn handle(&MetadataView { image, config, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         if !config.has_authorizer {
             return error_response(ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker").into();
         }
-        let Some(filter) = AclFilter::from_describe_request(request) else {
+        let Some(filter) = AclBindingFilter::from_describe_request(request) else {
             return error_response(ErrorCode::InvalidRequest, "The filter contains UNKNOWN elements").into();
         };
         let mut resources: Vec<DescribeAclsResource> = Vec::new();

@@ -1,7 +1,7 @@
 //! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
 
-use crate::api::{ImageApi, MetadataView};
-use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::api::{MetadataHandler, MetadataView};
+use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use kafka_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
@@ -16,7 +16,7 @@ const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
 /// Responds with the quotas that match the filter.
-impl ImageApi for DescribeClientQuotasRequest {
+impl MetadataHandler for DescribeClientQuotasRequest {
     fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         let response = DescribeClientQuotasResponse::default();
         let filter = match QuotaFilter::new(&request.components, request.strict) {
@@ -76,12 +76,12 @@ impl<'a> QuotaFilter<'a> {
     }
 }
 
-fn quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaKey, QuotaLimit>) -> EntryData {
+fn quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaType, QuotaLimit>) -> EntryData {
     let part = |(kind, name): (&'static str, &str)| {
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
         EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)
     };
-    let value = |(key, limit): (&QuotaKey, &QuotaLimit)| {
+    let value = |(key, limit): (&QuotaType, &QuotaLimit)| {
         ValueData::default().with_key(StrBytes::from_static_str(key.name())).with_value(limit.to_wire())
     };
     EntryData::default()
@@ -117,7 +117,7 @@ mod tests {
             QuotaEntity { client_id: named("loud"), ..QuotaEntity::default() },
         ];
         for entity in entities {
-            let (key, value) = (QuotaKey::ProducerByteRate, Some(QuotaLimit::from_integer(1)));
+            let (key, value) = (QuotaType::ProducerByteRate, Some(QuotaLimit::from_integer(1)));
             quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
         }
         let found = |filter: &[&'static str], is_strict: bool| {

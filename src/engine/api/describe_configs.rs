@@ -4,7 +4,7 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There are no loggers, so
 //! their list is empty.
 
-use crate::api::{ImageApi, MetadataView};
+use crate::api::{MetadataHandler, MetadataView};
 use crate::config::ClusterConfig;
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
@@ -24,7 +24,7 @@ use std::collections::BTreeSet;
 /// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).
 const BROKER_LOGGER: i8 = 8;
 
-impl ImageApi for DescribeConfigsRequest {
+impl MetadataHandler for DescribeConfigsRequest {
     fn handle(
         &MetadataView { image, config, broker, .. }: &MetadataView,
         header: &RequestHeader,

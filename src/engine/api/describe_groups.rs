@@ -1,10 +1,10 @@
 //! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions and assignments are
 //! returned only for a stable group.
 
-use crate::api::{GroupApi, RequestContext, visible};
+use crate::api::{GroupHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::classic::{ClassicGroup, GroupState};
+use crate::group::classic::{ClassicGroup, ClassicGroupState};
 use crate::group::member::ClassicGroupMember;
 use crate::io::Ctx;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -20,7 +20,7 @@ const DEAD: &str = "Dead";
 /// From here on such a group is an error (KIP-1043).
 const NOT_FOUND_FROM: i16 = 6;
 
-impl GroupApi for DescribeGroupsRequest {
+impl GroupHandler for DescribeGroupsRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -32,11 +32,13 @@ impl GroupApi for DescribeGroupsRequest {
         let mut unique = BTreeSet::new();
         let described = request.groups.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.shard(context, id) {
-                Err(error) => error_group(error),
-                Ok(shard) => match shard.group(id) {
+                Err(error) => group_error_entry(error),
+                Ok(shard) => match shard.classic_group(id) {
                     Some(group) => describe_group(group, header.version),
-                    None if shard.has_other_kind(id) => dead_group(id, "is not a classic group", header.version),
-                    None => dead_group(id, "not found", header.version),
+                    None if shard.has_non_classic_group(id) => {
+                        dead_group_entry(id, "is not a classic group", header.version)
+                    }
+                    None => dead_group_entry(id, "not found", header.version),
                 },
             };
             described.authorized_operations =
@@ -48,11 +50,11 @@ impl GroupApi for DescribeGroupsRequest {
     }
 }
 
-fn error_group(error: ErrorCode) -> DescribedGroup {
+fn group_error_entry(error: ErrorCode) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code())
 }
 
-fn dead_group(id: &GroupId, reason: &str, version: i16) -> DescribedGroup {
+fn dead_group_entry(id: &GroupId, reason: &str, version: i16) -> DescribedGroup {
     let dead = DescribedGroup::default().with_group_state(StrBytes::from_static_str(DEAD));
     if version < NOT_FOUND_FROM {
         return dead;
@@ -63,7 +65,7 @@ fn dead_group(id: &GroupId, reason: &str, version: i16) -> DescribedGroup {
 
 fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
     let text_or_empty = |value: Option<&std::sync::Arc<str>>| value.map(|value| text(value)).unwrap_or_default();
-    let protocol = group.protocol().filter(|_| group.state() == GroupState::Stable);
+    let protocol = group.protocol().filter(|_| group.state() == ClassicGroupState::Stable);
     let member = |member: &ClassicGroupMember| {
         let mut described = DescribedGroupMember::default()
             .with_member_id(text(&member.id))

@@ -2,7 +2,7 @@
 //! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
 //! files.
 
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
 use crate::replica::{ReplicaEnv, ReplicaManager};
@@ -13,28 +13,28 @@ use kafka_protocol::messages::describe_log_dirs_response::{
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
-use kafkarium_protocol::ids::{BrokerId, LogDir, PartitionId};
+use kafkarium_protocol::ids::{BrokerId, LogDirNumber, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 const UNKNOWN_SIZE: i64 = -1;
 
 /// The name of one of a broker's log directories.
-pub fn log_dir_path(broker: BrokerId, dir: LogDir) -> String {
+pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
     match dir {
-        LogDir::FIRST => format!("/kafkarium/broker-{broker}"),
-        LogDir(number) => format!("/kafkarium/broker-{broker}/log-dir-{number}"),
+        LogDirNumber::FIRST => format!("/kafkarium/broker-{broker}"),
+        LogDirNumber(number) => format!("/kafkarium/broker-{broker}/log-dir-{number}"),
     }
 }
 
 /// This broker's log directory with a name.
-pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDir> {
-    LogDir::all(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
+pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDirNumber> {
+    LogDirNumber::all(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 
 /// The logs of a directory, by topic.
 type LogsByTopic = BTreeMap<String, Vec<DescribeLogDirsPartition>>;
 
-fn partitions_of(topic: &DescribableLogDirTopic) -> impl Iterator<Item = (&str, i32)> {
+fn requested_partitions(topic: &DescribableLogDirTopic) -> impl Iterator<Item = (&str, i32)> {
     topic.partitions.iter().map(|number| (topic.topic.as_str(), *number))
 }
 
@@ -43,7 +43,7 @@ fn describe_logs(
     replicas: &ReplicaManager,
     id: PartitionId,
     replica: &Replica,
-) -> impl Iterator<Item = (LogDir, DescribeLogDirsPartition)> {
+) -> impl Iterator<Item = (LogDirNumber, DescribeLogDirsPartition)> {
     let end = replica.log.end_offset();
     let described = |size: u64, lag: i64| {
         DescribeLogDirsPartition::default()
@@ -60,7 +60,7 @@ fn describe_logs(
 }
 
 /// Responds with the requested logs, or all.
-impl ReplicaApi for DescribeLogDirsRequest {
+impl ReplicaHandler for DescribeLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -69,12 +69,12 @@ impl ReplicaApi for DescribeLogDirsRequest {
         request: &Self,
     ) {
         let requested: Option<BTreeSet<(&str, i32)>> =
-            request.topics.as_ref().map(|topics| topics.iter().flat_map(partitions_of).collect());
+            request.topics.as_ref().map(|topics| topics.iter().flat_map(requested_partitions).collect());
         let is_requested = |topic: &str, id: PartitionId| {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
-        let mut dirs: BTreeMap<LogDir, LogsByTopic> =
-            LogDir::all(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
+        let mut dirs: BTreeMap<LogDirNumber, LogsByTopic> =
+            LogDirNumber::all(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
         for (id, replica) in replicas.iter().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
             for (dir, log) in describe_logs(replicas, id, replica) {
                 dirs.entry(dir).or_default().entry(replica.topic.to_string()).or_default().push(log);

@@ -3,9 +3,9 @@
 //! Any replica answers, not only the leader (`Partition.activeProducerState`), because
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -16,7 +16,7 @@ use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
-impl ReplicaApi for DescribeProducersRequest {
+impl ReplicaHandler for DescribeProducersRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -59,7 +59,7 @@ fn active_producers(
     env: &ReplicaEnv,
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
-    let replica = replicas.find_replica(env, id, -1, ReplicaAccess::AnyReplica)?;
+    let replica = replicas.find_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;
     let describe = |producer: crate::log::ProducerSummary| {
         ProducerState::default()
             .with_producer_id(ProducerId(producer.producer_id))

@@ -3,7 +3,7 @@
 //! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are ordered by name,
 //! partitions by number, and the cursor is the first partition of the next page.
 
-use crate::api::{ImageApi, MetadataView, visible};
+use crate::api::{MetadataHandler, MetadataView, visible};
 use crate::controller::configs;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
@@ -19,13 +19,13 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
-impl ImageApi for DescribeTopicPartitionsRequest {
+impl MetadataHandler for DescribeTopicPartitionsRequest {
     fn handle(
         &MetadataView { image, config, broker, .. }: &MetadataView,
         _header: &RequestHeader,
         request: &Self,
     ) -> Response {
-        let limit = configs::broker_value(image, config, broker, "max.request.partition.size.limit");
+        let limit = configs::broker_config_value(image, config, broker, "max.request.partition.size.limit");
         let limit = limit.and_then(|limit| limit.parse::<i32>().ok()).unwrap_or(2_000);
         let limit = usize::try_from(request.response_partition_limit.min(limit)).unwrap_or(0).max(1);
         let requested: BTreeSet<&str> = if request.topics.is_empty() {
@@ -37,7 +37,7 @@ impl ImageApi for DescribeTopicPartitionsRequest {
         if start.is_some_and(|(_, number)| number < 0) {
             return invalid_cursor_response(&requested);
         }
-        let mut page = ResponsePage { image, remaining: limit, topics: Vec::new() };
+        let mut page = TopicPartitionsPage { image, remaining: limit, topics: Vec::new() };
         let mut next = None;
         for name in requested.into_iter().filter(|name| start.is_none_or(|(first, _)| *name >= first)) {
             let first = start.filter(|(topic, _)| *topic == name).map_or(0, |(_, number)| number);
@@ -70,13 +70,13 @@ fn invalid_cursor_response(requested: &BTreeSet<&str>) -> Response {
     Response::DescribeTopicPartitions(DescribeTopicPartitionsResponse::default().with_topics(topics))
 }
 
-struct ResponsePage<'a> {
+struct TopicPartitionsPage<'a> {
     image: &'a MetadataImage,
     remaining: usize,
     topics: Vec<DescribeTopicPartitionsResponseTopic>,
 }
 
-impl ResponsePage<'_> {
+impl TopicPartitionsPage<'_> {
     /// Adds a topic from a partition on; the first partition that did not fit.
     fn add_topic(&mut self, name: &str, first: i32) -> Option<i32> {
         let described = DescribeTopicPartitionsResponseTopic::default()
@@ -115,7 +115,7 @@ impl ResponsePage<'_> {
     }
 
     fn describe_partition(&self, number: i32, state: &PartitionState) -> DescribeTopicPartitionsResponsePartition {
-        let leader = visible::leader(self.image, state);
+        let leader = visible::visible_leader(self.image, state);
         DescribeTopicPartitionsResponsePartition::default()
             .with_partition_index(number)
             .with_leader_id(WireBrokerId(leader.map_or(-1, |leader| leader.0)))

@@ -2,7 +2,7 @@
 //! iterations.
 
 use crate::access::scram::{ScramCredential, mechanism_code};
-use crate::api::{ImageApi, MetadataView};
+use crate::api::{MetadataHandler, MetadataView};
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
@@ -17,7 +17,7 @@ const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the 
 const UNKNOWN_USER_MESSAGE: &str = "Attempt to describe a user credential that does not exist";
 
 /// Responds with the requested users, or all.
-impl ImageApi for DescribeUserScramCredentialsRequest {
+impl MetadataHandler for DescribeUserScramCredentialsRequest {
     fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
         let users = &image.access.users;
         // An empty list requests all users, like a missing one.

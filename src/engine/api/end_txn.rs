@@ -1,20 +1,20 @@
 //! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the decision is
 //! committed; the markers follow. From version 5 on the producer continues with a new epoch (KIP-890).
 
-use crate::api::{RequestContext, TransactionApi};
+use crate::api::{RequestContext, TransactionHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
 use crate::txn::responses::end_txn_response;
-use crate::txn::{AfterCommit, TransactionCoordinators};
+use crate::txn::{TransactionCoordinators, TxnWriteFollowUp};
 use kafka_protocol::messages::EndTxnRequest;
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose clients use transaction version 2.
 const TRANSACTION_V2_FROM: i16 = 5;
 
-impl TransactionApi for EndTxnRequest {
+impl TransactionHandler for EndTxnRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -36,7 +36,7 @@ impl TransactionApi for EndTxnRequest {
                 let state = shard.existing_state(id)?;
                 let late = EndTxnParams { producer_epoch: state.producer_epoch, ..end };
                 let end = if cx.has_mutant(Mutant::DelayedEndEndsNext) { late } else { end };
-                let decided = state.end(end, cx.wall.0, &mut || context.producer_ids.next_id());
+                let decided = state.end_txn(end, cx.wall.0, &mut || context.producer_ids.next_id());
                 if decided == Err(ErrorCode::CoordinatorLoadInProgress) {
                     context.producer_ids.request_block();
                 }
@@ -44,7 +44,7 @@ impl TransactionApi for EndTxnRequest {
                     EndTxnOutcome::AlreadyEnded => Ok(Some(state.next_id_and_epoch())),
                     EndTxnOutcome::Prepare(next) => {
                         let response = end_txn_response(version, Ok(next.next_id_and_epoch())).into();
-                        shard.write(cx, context, id, Some(next), AfterCommit::Respond { token, response });
+                        shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
                         Ok(None)
                     }
                 }

@@ -1,5 +1,5 @@
 //! Fetch (key 1, versions 4 to 18): returns records to consumers. Followers use a message of their own
-//! (`replica/peer_fetch.rs`).
+//! (`replica/follower_sessions.rs`).
 //!
 //! Invariants: a consumer gets only records below the high watermark (with read_committed below the last stable
 //! offset). The first partition with records returns at least one whole batch. Batches are returned by reference.
@@ -8,14 +8,16 @@
 //! `replica_id` is ignored, because every client of this API is a consumer.
 
 use crate::access::rules::Authorizer;
-use crate::api::list_offsets::is_isolation_level;
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::list_offsets::is_valid_isolation_level;
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::replica::partition::Replica;
-use crate::replica::session::{FetchParams, FetchSet, FetchSlot, FetchSource, ParkedFetch, PartitionWatcher};
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint, resolve_topic};
+use crate::replica::session::{
+    CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionWatcher,
+};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint, resolve_topic};
 use kafka_protocol::messages::FetchRequest;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -27,7 +29,7 @@ use std::collections::BTreeMap;
 const IDS_FROM: i16 = 13;
 
 /// Responds to a fetch, at once or when there are enough records.
-impl ReplicaApi for FetchRequest {
+impl ReplicaHandler for FetchRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -35,10 +37,10 @@ impl ReplicaApi for FetchRequest {
         &RequestContext { token, connection, ref header, ref client, .. }: &RequestContext,
         request: &Self,
     ) {
-        if !is_isolation_level(request.isolation_level) || request.max_bytes < 0 {
+        if !is_valid_isolation_level(request.isolation_level) || request.max_bytes < 0 {
             return cx.respond(token, Response::Fetch(error_response(request, ErrorCode::InvalidRequest)));
         }
-        let source = match replicas.fetch_source(cx, env, header.version, client.as_ref(), request) {
+        let source = match replicas.new_fetch_context(cx, env, header.version, client.as_ref(), request) {
             Ok(source) => source,
             Err(error) => {
                 let reply = FetchReply::from_error(error);
@@ -47,18 +49,18 @@ impl ReplicaApi for FetchRequest {
             }
         };
         let limit = |bytes: i32| usize::try_from(bytes).unwrap_or(0);
-        let most = usize::try_from(env.config.fetch_max_bytes).unwrap_or(usize::MAX);
+        let max_bytes = usize::try_from(env.config.fetch_max_bytes).unwrap_or(usize::MAX);
         let params = FetchParams {
             version: header.version,
-            min_bytes: limit(request.min_bytes).min(limit(request.max_bytes)).min(most),
-            max_bytes: limit(request.max_bytes).min(most),
+            min_bytes: limit(request.min_bytes).min(limit(request.max_bytes)).min(max_bytes),
+            max_bytes: limit(request.max_bytes).min(max_bytes),
             read_committed: request.isolation_level == 1,
             rack: (!request.rack_id.is_empty()).then(|| request.rack_id.to_string()),
             client: client.clone(),
         };
         let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
         let deadline = cx.now.plus_millis(wait_ms);
-        let fetch = ParkedFetch { token, connection, params, source, deadline };
+        let fetch = ParkedClientFetch { token, connection, params, source, deadline };
         replicas.try_complete_fetch(cx, env, fetch, wait_ms == 0);
     }
 }
@@ -73,24 +75,24 @@ fn error_response(request: &FetchRequest, error: ErrorCode) -> FetchReply {
     FetchReply { topics: topics.collect(), ..FetchReply::from_error(error) }
 }
 
-/// One partition of a draft.
-struct PartitionRead {
+/// The result of reading one partition for a fetch.
+struct PartitionFetchResult {
     slot: u32,
     result: FetchReplyPartition,
     /// There may be more records than the limit allowed.
-    is_held_back: bool,
+    has_more: bool,
 }
 
 /// The records for a response, until it is clear whether they are enough.
 #[derive(Default)]
-struct FetchDraft {
-    reads: Vec<PartitionRead>,
+struct FetchReadResults {
+    reads: Vec<PartitionFetchResult>,
     bytes: usize,
     /// `bytes`, plus records that only a partition's limit excludes: they count for `min_bytes`
     /// (`DelayedFetch.tryComplete`).
     available: usize,
     /// A result that must not wait: an error, a divergence, or a closer replica.
-    is_urgent: bool,
+    must_respond_now: bool,
     /// The partition to start with next time, if not all were read.
     next_start: u32,
 }
@@ -101,12 +103,12 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
-        mut fetch: ParkedFetch,
+        mut fetch: ParkedClientFetch,
         is_expired: bool,
     ) {
         let (session_id, is_full, mut set) = match &mut fetch.source {
-            FetchSource::Request(set) => (0, true, std::mem::take(set)),
-            FetchSource::Session { id, is_full } => match self.client_session(*id) {
+            FetchContext::Request(set) => (0, true, std::mem::take(set)),
+            FetchContext::Session { id, is_full } => match self.client_session(*id) {
                 Some(session) => (*id, *is_full, std::mem::take(&mut session.set)),
                 None => {
                     let error = ErrorCode::FetchSessionIdNotFound;
@@ -116,12 +118,13 @@ impl ReplicaManager {
                 }
             },
         };
-        let draft = self.read_set(cx, env, &fetch.params, &mut set, session_id, is_full);
-        let is_enough = is_expired || draft.is_urgent || draft.available >= fetch.params.min_bytes || set.is_empty();
-        let reply = is_enough.then(|| build_response(env.image, &mut set, draft, session_id, is_full));
+        let results = self.read_partitions(cx, env, &fetch.params, &mut set, session_id, is_full);
+        let is_enough =
+            is_expired || results.must_respond_now || results.available >= fetch.params.min_bytes || set.is_empty();
+        let reply = is_enough.then(|| build_response(env.image, &mut set, results, session_id, is_full));
         match &mut fetch.source {
-            FetchSource::Request(stored) => *stored = set,
-            FetchSource::Session { id, .. } => {
+            FetchContext::Request(stored) => *stored = set,
+            FetchContext::Session { id, .. } => {
                 if let Some(session) = self.client_session(*id) {
                     session.set = set;
                 }
@@ -136,30 +139,30 @@ impl ReplicaManager {
         }
     }
 
-    fn read_set(
+    fn read_partitions(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         params: &FetchParams,
-        set: &mut FetchSet,
+        set: &mut FetchPartitionSet,
         session_id: i32,
         is_full: bool,
-    ) -> FetchDraft {
-        let mut draft = FetchDraft::default();
+    ) -> FetchReadResults {
+        let mut results = FetchReadResults::default();
         let mut has_next_start = false;
-        for index in if is_full { set.all() } else { set.all_dirty() } {
-            let left = params.max_bytes.saturating_sub(draft.bytes);
-            let is_over = draft.bytes > 0 && left == 0;
+        for index in if is_full { set.all_slots() } else { set.dirty_slots() } {
+            let left = params.max_bytes.saturating_sub(results.bytes);
+            let is_over = results.bytes > 0 && left == 0;
             if is_over && !has_next_start {
-                draft.next_start = index;
+                results.next_start = index;
                 has_next_start = true;
             }
             if is_over && !is_full {
                 break;
             }
             let slot = set.slot_mut(index).expect("a dirty slot exists");
-            let budget = ReadBudget { left, is_first: draft.bytes == 0 };
-            let (mut result, watched) = self.read_slot(cx, env, params, slot, budget);
+            let budget = FetchByteBudget { left, is_first: results.bytes == 0 };
+            let (mut result, watched) = self.read_partition(cx, env, params, slot, budget);
             // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
             let unwatched = std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
             if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
@@ -173,40 +176,40 @@ impl ReplicaManager {
             {
                 replica.readers.insert(PartitionWatcher::Session(session_id, index));
             }
-            let exceeds_limit = result.records_size() > left && draft.bytes > 0;
+            let exceeds_limit = result.records_size() > left && results.bytes > 0;
             if exceeds_limit {
                 result.records.clear();
-                draft.available += left;
+                results.available += left;
                 if !has_next_start {
-                    draft.next_start = index;
+                    results.next_start = index;
                     has_next_start = true;
                 }
             }
-            draft.bytes += result.records_size();
-            draft.available += match result.records.last() {
+            results.bytes += result.records_size();
+            results.available += match result.records.last() {
                 Some(last) if last.header.next_offset() < readable_end(params, &result) => {
                     result.records_size().max(left.min(usize::try_from(slot.max_bytes).unwrap_or(0)))
                 }
                 _ => result.records_size(),
             };
-            draft.is_urgent |= is_urgent(&result);
-            let is_held_back = is_over || exceeds_limit;
-            if !is_held_back && !has_changes(slot, &result) {
+            results.must_respond_now |= must_respond_now(&result);
+            let has_more = is_over || exceeds_limit;
+            if !has_more && !has_changes(slot, &result) {
                 set.dirty.remove(&index);
             }
-            draft.reads.push(PartitionRead { slot: index, result, is_held_back });
+            results.reads.push(PartitionFetchResult { slot: index, result, has_more });
         }
-        draft
+        results
     }
 
     /// The result for one partition, and the replica that it was read from.
-    fn read_slot(
+    fn read_partition(
         &self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         params: &FetchParams,
-        slot: &FetchSlot,
-        budget: ReadBudget,
+        slot: &CachedFetchPartition,
+        budget: FetchByteBudget,
     ) -> (FetchReplyPartition, Option<PartitionId>) {
         let number = slot.partition;
         let failed = |error| FetchReplyPartition::from_error(number, error);
@@ -228,7 +231,7 @@ impl ReplicaManager {
         };
         // From version 11 on, clients support preferred read replicas, so they may read from followers
         // (`FetchParams.fetchOnlyLeader`).
-        let access = if params.version >= 11 { ReplicaAccess::AnyReplica } else { ReplicaAccess::Leader };
+        let access = if params.version >= 11 { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
         let result = match self.find_replica(env, id, slot.current_leader_epoch, access) {
             Ok(replica) => read_replica(cx, env, replica, params, slot, budget),
             Err(error) => {
@@ -243,7 +246,7 @@ impl ReplicaManager {
 
 /// The limits for the records.
 #[derive(Debug, Clone, Copy)]
-struct ReadBudget {
+struct FetchByteBudget {
     left: usize,
     is_first: bool,
 }
@@ -253,8 +256,8 @@ fn read_replica(
     env: &ReplicaEnv,
     replica: &Replica,
     params: &FetchParams,
-    slot: &FetchSlot,
-    budget: ReadBudget,
+    slot: &CachedFetchPartition,
+    budget: FetchByteBudget,
 ) -> FetchReplyPartition {
     let (start, end, high_watermark) = (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
     let mut result = FetchReplyPartition {
@@ -339,30 +342,30 @@ fn readable_end(params: &FetchParams, result: &FetchReplyPartition) -> i64 {
     if params.read_committed { result.last_stable_offset } else { result.high_watermark }
 }
 
-fn is_urgent(result: &FetchReplyPartition) -> bool {
+fn must_respond_now(result: &FetchReplyPartition) -> bool {
     !result.error.is_none() || result.diverging_epoch.is_some() || result.preferred_read_replica.is_some()
 }
 
 /// Whether a session's response contains the partition (`CachedPartition.maybeUpdateResponseData`).
-fn has_changes(slot: &FetchSlot, result: &FetchReplyPartition) -> bool {
+fn has_changes(slot: &CachedFetchPartition, result: &FetchReplyPartition) -> bool {
     !result.records.is_empty()
-        || is_urgent(result)
+        || must_respond_now(result)
         || slot.sent_high_watermark != result.high_watermark
         || slot.sent_log_start != result.log_start_offset
 }
 
-/// The response from a draft, and the size of its records in bytes.
+/// The response from the read results, and the size of its records in bytes.
 fn build_response(
     image: &MetadataImage,
-    set: &mut FetchSet,
-    draft: FetchDraft,
+    set: &mut FetchPartitionSet,
+    results: FetchReadResults,
     session_id: i32,
     is_full: bool,
 ) -> (FetchReply, usize) {
     let mut reply = FetchReply { session_id, ..FetchReply::from_error(ErrorCode::None) };
     let mut topic_indexes: BTreeMap<(String, TopicId), usize> = BTreeMap::new();
-    set.next_slot = draft.next_start;
-    for PartitionRead { slot: index, result, is_held_back } in draft.reads {
+    set.next_slot = results.next_start;
+    for PartitionFetchResult { slot: index, result, has_more } in results.reads {
         let slot = set.slot_mut(index).expect("a slot that was read");
         if !is_full && !has_changes(slot, &result) {
             continue;
@@ -373,7 +376,7 @@ fn build_response(
         let key = (slot.topic_name.to_string(), TopicId(slot.topic_id));
         // After records, the client's next request has a new position. Without records, there is nothing to read until
         // the partition changes.
-        if !is_held_back && !is_urgent(&result) && result.records.is_empty() {
+        if !has_more && !must_respond_now(&result) && result.records.is_empty() {
             set.dirty.remove(&index);
         }
         if let Some(hint) = result.current_leader {
@@ -385,7 +388,7 @@ fn build_response(
         });
         reply.topics[topic_index].partitions.push(result);
     }
-    (reply, draft.bytes)
+    (reply, results.bytes)
 }
 
 /// Adds a leader's address, once (KIP-951).

@@ -3,10 +3,10 @@
 //! clients retry.
 
 use crate::active_controller::RequestOrigin;
-use crate::api::forward_queue::PendingForward;
-use crate::api::{AdminApi, RequestContext};
+use crate::api::forward_queue::ForwardedRequest;
+use crate::api::{AdminErrorResponse, RequestContext};
 use crate::broker::Broker;
-use crate::controller::admin::Requester;
+use crate::controller::admin::AdminRequester;
 use crate::io::{Ctx, RequestToken};
 use crate::rpc::{Rpc, RpcFailure, RpcPurpose};
 use kafkarium_protocol::api::for_each_admin_api;
@@ -19,11 +19,11 @@ const FORWARD_TIMEOUT_MS: u64 = 30_000;
 
 impl Broker {
     /// Accepts a client's request for the controller.
-    pub(crate) fn forward(&mut self, cx: &mut Ctx, caller: RequestContext, request: AdminRequest) {
+    pub(crate) fn forward_to_controller(&mut self, cx: &mut Ctx, caller: RequestContext, request: AdminRequest) {
         let deadline = cx.now.plus_millis(FORWARD_TIMEOUT_MS);
         let principal = self.principal_of(caller.connection).to_owned();
         let forward = ForwardRequest { header: caller.header, request, principal: Some(principal) };
-        self.forwards.add(caller.token, PendingForward { request: forward, deadline });
+        self.forwards.add(caller.token, ForwardedRequest { request: forward, deadline });
         self.resend_forwards(cx);
     }
 
@@ -35,7 +35,7 @@ impl Broker {
         }
         let Some(controller) = self.controller_id() else { return };
         for token in std::mem::take(&mut self.forwards.unsent) {
-            let Some(PendingForward { request: forward, .. }) = self.forwards.pending.get(&token).cloned() else {
+            let Some(ForwardedRequest { request: forward, .. }) = self.forwards.pending.get(&token).cloned() else {
                 continue;
             };
             if controller == self.config.broker {
@@ -51,7 +51,7 @@ impl Broker {
     /// Handles a request as the controller, if this broker still is it.
     pub(crate) fn handle_admin_locally(&mut self, cx: &mut Ctx, origin: RequestOrigin, forward: &ForwardRequest) {
         if self.controller.is_some() {
-            self.answer_as_controller(cx, origin, Requester::from_forward(forward), &forward.request);
+            self.answer_as_controller(cx, origin, AdminRequester::from_forward(forward), &forward.request);
         } else if let RequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
             Rpc::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
@@ -104,40 +104,40 @@ impl Broker {
 /// A function for each part in the API table that is on the controller's broker.
 mod dispatch {
     use crate::active_controller::RequestOrigin;
-    use crate::api::raft_voters::VotersApi;
-    use crate::api::{ControllerApi, QuorumApi};
+    use crate::api::raft_voters::VoterChangeHandler;
+    use crate::api::{ControllerHandler, QuorumHandler};
     use crate::broker::Broker;
-    use crate::controller::admin::Requester;
+    use crate::controller::admin::AdminRequester;
     use crate::io::Ctx;
 
     pub fn controller(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: RequestOrigin,
-        requester: Requester,
-        request: &dyn ControllerApi,
+        requester: AdminRequester,
+        request: &dyn ControllerHandler,
     ) {
         if let Some(controller) = &mut broker.controller {
-            controller.on_admin(cx, &mut broker.quorum, &broker.config.cluster, origin, requester, request);
+            controller.on_admin_request(cx, &mut broker.quorum, &broker.config.cluster, origin, requester, request);
         }
     }
 
-    pub fn quorum<R: QuorumApi>(
+    pub fn quorum<R: QuorumHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: RequestOrigin,
-        requester: Requester,
+        requester: AdminRequester,
         request: &R,
     ) {
         let response = R::handle(&broker.quorum, &broker.image, cx, requester.version, request);
         broker.send_admin_response(cx, origin, response);
     }
 
-    pub fn voters<R: VotersApi>(
+    pub fn voters<R: VoterChangeHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: RequestOrigin,
-        _requester: Requester,
+        _requester: AdminRequester,
         request: &R,
     ) {
         broker.change_voters(cx, origin, request);
@@ -147,12 +147,12 @@ mod dispatch {
 macro_rules! define_admin_routes {
     ($($name:ident, $by:ident, $request:ident;)*) => {
         impl Broker {
-            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, dispatch: Requester, request: &AdminRequest) {
+            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, dispatch: AdminRequester, request: &AdminRequest) {
                 match request { $(AdminRequest::$name(request) => dispatch::$by(self, cx, origin, dispatch, request),)* }
             }
         }
 
-        impl AdminApi for AdminRequest {
+        impl AdminErrorResponse for AdminRequest {
             fn error_response(&self, version: i16, error: ErrorCode) -> Response {
                 match self { $(AdminRequest::$name(request) => request.error_response(version, error),)* }
             }

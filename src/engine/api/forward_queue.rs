@@ -11,22 +11,22 @@ const RETRY_BACKOFF_MS: u64 = 20;
 
 /// A request in progress.
 #[derive(Debug, Clone)]
-pub(crate) struct PendingForward {
+pub(crate) struct ForwardedRequest {
     pub(super) request: ForwardRequest,
     pub(super) deadline: Instant,
 }
 
 /// The requests in progress, including those that wait for a controller.
 #[derive(Debug, Clone, Default)]
-pub struct ForwardQueue {
-    pub(super) pending: BTreeMap<RequestToken, PendingForward>,
+pub struct ForwardingManager {
+    pub(super) pending: BTreeMap<RequestToken, ForwardedRequest>,
     pub(super) unsent: BTreeSet<RequestToken>,
     /// Requests that wait before a retry, by the time of the retry.
     pub(super) backing_off: BTreeSet<(Instant, RequestToken)>,
     pub(super) deadlines: BTreeSet<(Instant, RequestToken)>,
 }
 
-impl ForwardQueue {
+impl ForwardingManager {
     pub fn len(&self) -> usize {
         self.pending.len()
     }
@@ -68,13 +68,13 @@ impl ForwardQueue {
         Wake::earlier(over, backoff)
     }
 
-    pub(super) fn add(&mut self, token: RequestToken, forward: PendingForward) {
+    pub(super) fn add(&mut self, token: RequestToken, forward: ForwardedRequest) {
         self.deadlines.insert((forward.deadline, token));
         self.unsent.insert(token);
         self.pending.insert(token, forward);
     }
 
-    pub(super) fn take_expired(&mut self, now: Instant) -> Vec<(RequestToken, PendingForward)> {
+    pub(super) fn take_expired(&mut self, now: Instant) -> Vec<(RequestToken, ForwardedRequest)> {
         let mut expired = Vec::new();
         while let Some(&(deadline, token)) = self.deadlines.first() {
             if deadline > now {
@@ -107,9 +107,9 @@ mod tests {
             client_host: None,
         };
         let request = AdminRequest::UpdateFeatures(UpdateFeaturesRequest::default());
-        let mut forwards = ForwardQueue::default();
+        let mut forwards = ForwardingManager::default();
         let forward = ForwardRequest { header, request, principal: None };
-        forwards.add(token, PendingForward { request: forward, deadline: at(30_000) });
+        forwards.add(token, ForwardedRequest { request: forward, deadline: at(30_000) });
         forwards.unsent.clear();
         forwards.retry(at(100), token);
         forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS - 1));

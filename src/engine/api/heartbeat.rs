@@ -1,6 +1,6 @@
 //! Heartbeat (key 12, versions 0 to 4): the response tells a member whether it has to join again.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
@@ -9,7 +9,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
-impl GroupApi for HeartbeatRequest {
+impl GroupHandler for HeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -42,7 +42,7 @@ fn handle_heartbeat(
         if shard.consumer_group(group).is_some() {
             return Some(shard.on_classic_heartbeat(cx, group, &member, instance, request.generation_id));
         }
-        shard.with_group(cx, context, group, |group, at, _| {
+        shard.with_classic_group(cx, context, group, |group, at, _| {
             group.heartbeat(at, &member, instance, request.generation_id)
         })
     })?;

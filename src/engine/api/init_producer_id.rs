@@ -4,20 +4,20 @@
 //! Deviation: keeping a prepared transaction (KIP-939) is refused with UNSUPPORTED_VERSION, as in Kafka until it
 //! supports this.
 
-use crate::api::{RequestContext, TransactionApi};
+use crate::api::{RequestContext, TransactionHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::{Ctx, RequestToken};
-use crate::txn::metadata::{InitOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
+use crate::txn::metadata::{InitProducerOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
 use crate::txn::responses::init_producer_id_response;
-use crate::txn::shard::TransactionShard;
-use crate::txn::{AfterCommit, TransactionCoordinators};
+use crate::txn::shard::TxnCoordinatorShard;
+use crate::txn::{TransactionCoordinators, TxnWriteFollowUp};
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Responds at once, after the commit, or when the controller has sent the next block.
-impl TransactionApi for InitProducerIdRequest {
+impl TransactionHandler for InitProducerIdRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -53,7 +53,7 @@ impl TransactionApi for InitProducerIdRequest {
 }
 
 fn init_transactional_id(
-    shard: &mut TransactionShard,
+    shard: &mut TxnCoordinatorShard,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
     id: &Arc<str>,
@@ -61,10 +61,10 @@ fn init_transactional_id(
     header: &RequestHeader,
     request: &InitProducerIdRequest,
 ) -> Result<(), ErrorCode> {
-    let given = (request.producer_id.0, request.producer_epoch);
+    let current = (request.producer_id.0, request.producer_epoch);
     let timeout_ms = request.transaction_timeout_ms;
     let init =
-        InitProducerParams { timeout_ms, expected: Some(given).filter(|(producer, _)| *producer != NO_PRODUCER) };
+        InitProducerParams { timeout_ms, expected: Some(current).filter(|(producer, _)| *producer != NO_PRODUCER) };
     // Without an available id the client retries soon, and then there is one.
     context.producer_ids.request_block();
     let state = match shard.current_state(id)? {
@@ -74,16 +74,16 @@ fn init_transactional_id(
             TransactionMetadata::new(producer_id, timeout_ms, cx.wall.0)
         }
     };
-    let decided = state.init(init, cx.wall.0, &mut || context.producer_ids.next_id())?;
+    let decided = state.init_producer(init, cx.wall.0, &mut || context.producer_ids.next_id())?;
     let (next, result) = match decided {
-        InitOutcome::Ready(next) => {
+        InitProducerOutcome::Ready(next) => {
             let identity = next.next_id_and_epoch();
             (next, Ok(identity))
         }
-        InitOutcome::AbortFirst(next) => (next, Err(ErrorCode::ConcurrentTransactions)),
+        InitProducerOutcome::AbortFirst(next) => (next, Err(ErrorCode::ConcurrentTransactions)),
     };
     let response = init_producer_id_response(header.version, result).into();
-    shard.write(cx, context, id, Some(next), AfterCommit::Respond { token, response });
+    shard.write_state(cx, context, id, Some(next), TxnWriteFollowUp::Respond { token, response });
     Ok(())
 }
 

@@ -1,9 +1,9 @@
 //! JoinGroup (key 11, versions 0 to 9). The response is sent when the new generation starts.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::member::{JoinParams, WaitingRequest};
+use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
 use crate::group::responses::{client_host, join_error_response};
 use crate::io::Ctx;
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a client's JoinGroup to its group.
-impl GroupApi for JoinGroupRequest {
+impl GroupHandler for JoinGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -21,7 +21,7 @@ impl GroupApi for JoinGroupRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let origin = WaitingRequest { token, version: header.version };
+        let origin = WaitingGroupRequest { token, version: header.version };
         let member = request.member_id.as_str();
         let outcome = validate_request(context, header, request).and_then(|()| {
             let join = parse_join(cx, origin, header, request);
@@ -62,11 +62,16 @@ fn validate_request(
     }
 }
 
-fn parse_join(cx: &mut Ctx, origin: WaitingRequest, header: &RequestHeader, request: &JoinGroupRequest) -> JoinParams {
+fn parse_join(
+    cx: &mut Ctx,
+    origin: WaitingGroupRequest,
+    header: &RequestHeader,
+    request: &JoinGroupRequest,
+) -> JoinGroupParams {
     let session_timeout_ms = u64::try_from(request.session_timeout_ms).unwrap_or(0);
     let client_id = header.client_id.as_deref().unwrap_or_default();
     let instance: Option<Arc<str>> = request.group_instance_id.as_deref().map(Arc::from);
-    JoinParams {
+    JoinGroupParams {
         request: origin,
         member: Arc::from(request.member_id.as_str()),
         new_member: Arc::from(format!("{}-{}", member_id_prefix(header, request), cx.rng.uuid())),

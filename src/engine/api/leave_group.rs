@@ -1,8 +1,8 @@
 //! LeaveGroup (key 13, versions 0 to 5): removes one member, or from version 3 on several, also by `group.instance.id`.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
-use crate::group::{GroupCoordinators, GroupFollowUp};
+use crate::group::{GroupCoordinators, GroupPostCommit};
 use crate::io::Ctx;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 const BATCHED_MEMBERS_FROM: i16 = 3;
 
 /// Removes members, and responds when the change is committed, if there is one.
-impl GroupApi for LeaveGroupRequest {
+impl GroupHandler for LeaveGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -42,7 +42,7 @@ impl GroupApi for LeaveGroupRequest {
                 });
                 return Some(());
             }
-            shard.with_group(cx, context, group, |group, at, out| {
+            shard.with_classic_group(cx, context, group, |group, at, out| {
                 let mut response = LeaveGroupResponse::default();
                 let mut departed = Vec::new();
                 for member in &members {
@@ -65,7 +65,7 @@ impl GroupApi for LeaveGroupRequest {
                 if !departed.is_empty() {
                     group.on_members_left(at, format!("{} left", departed.join(", ")), out);
                 }
-                out.follow_ups.push(GroupFollowUp::Respond { token, response: response.into() });
+                out.follow_ups.push(GroupPostCommit::Respond { token, response: response.into() });
             })
         });
         match found {

@@ -1,7 +1,7 @@
 //! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns the subscriptions of
 //! client metrics.
 
-use crate::api::{ImageApi, MetadataView};
+use crate::api::{MetadataHandler, MetadataView};
 use crate::controller::record::ConfigResource as ImageResource;
 use crate::telemetry::subscriptions;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
@@ -17,7 +17,7 @@ const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
-impl ImageApi for ListConfigResourcesRequest {
+impl MetadataHandler for ListConfigResourcesRequest {
     fn handle(&MetadataView { image, .. }: &MetadataView, header: &RequestHeader, request: &Self) -> Response {
         let kinds = match &request.resource_types[..] {
             _ if header.version == 0 => &[CLIENT_METRICS][..],
@@ -44,7 +44,8 @@ impl ImageApi for ListConfigResourcesRequest {
                     _ => None,
                 })),
                 CLIENT_METRICS => {
-                    resources.extend(subscriptions::names(image).into_iter().map(|name| resource(kind, name)));
+                    resources
+                        .extend(subscriptions::subscription_names(image).into_iter().map(|name| resource(kind, name)));
                 }
                 _ => {}
             }

@@ -1,6 +1,6 @@
 //! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every broker.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::classic::ClassicGroup;
@@ -19,7 +19,7 @@ const CLASSIC: &str = "classic";
 /// The group type of the consumer protocol (KIP-848), and the protocol type of consumers.
 const CONSUMER: &str = "consumer";
 
-impl GroupApi for ListGroupsRequest {
+impl GroupHandler for ListGroupsRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -49,7 +49,8 @@ impl GroupApi for ListGroupsRequest {
             }
             listed
         };
-        response.groups = groups.shards().flat_map(GroupShard::groups).filter(matches_filters).map(listed).collect();
+        response.groups =
+            groups.shards().flat_map(GroupShard::classic_groups).filter(matches_filters).map(listed).collect();
         let consumers = groups.shards().flat_map(GroupShard::consumer_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CONSUMER)
         });
@@ -67,9 +68,9 @@ impl GroupApi for ListGroupsRequest {
         };
         response.groups.extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
         let shares = groups.shards().flat_map(GroupShard::share_groups).filter(|(_, group)| {
-            allows(&request.states_filter, group.state()) && allows(&request.types_filter, SHARE_GROUP_TYPE)
+            allows(&request.states_filter, group.state_name()) && allows(&request.types_filter, SHARE_GROUP_TYPE)
         });
-        response.groups.extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state())));
+        response.groups.extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state_name())));
         let streams = groups.shards().flat_map(GroupShard::streams_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, STREAMS_GROUP_TYPE)
         });

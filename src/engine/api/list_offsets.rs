@@ -4,10 +4,10 @@
 //! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
 //! decrease (KIP-207). There is no tiered storage: all records are local.
 
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -34,7 +34,7 @@ struct ListedOffset {
 }
 
 /// Responds with the requested offsets.
-impl ReplicaApi for ListOffsetsRequest {
+impl ReplicaHandler for ListOffsetsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -56,7 +56,7 @@ impl ReplicaApi for ListOffsetsRequest {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for requested in &topic.partitions {
                 let is_duplicate = duplicates.contains(&(&topic.name, requested.partition_index));
-                let outcome = if is_duplicate || !is_isolation_level(request.isolation_level) {
+                let outcome = if is_duplicate || !is_valid_isolation_level(request.isolation_level) {
                     Err(ErrorCode::InvalidRequest)
                 } else {
                     resolve_topic(env.image, &topic.name, uuid::Uuid::nil()).and_then(|topic| {
@@ -91,7 +91,7 @@ fn partition_response(
 }
 
 /// Whether there is such an isolation level: read uncommitted or committed (`IsolationLevel.forId`).
-pub(crate) fn is_isolation_level(level: i8) -> bool {
+pub(crate) fn is_valid_isolation_level(level: i8) -> bool {
     matches!(level, 0 | 1)
 }
 
@@ -121,7 +121,7 @@ fn list_offset(
         return Err(ErrorCode::UnsupportedVersion);
     }
     let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
-    let access = if is_debugging { ReplicaAccess::AnyReplica } else { ReplicaAccess::Leader };
+    let access = if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
     let replica = replicas.find_replica(env, id, requested.current_leader_epoch, access)?;
     let visible_end =
         if is_debugging { replica.log.end_offset() } else { replica.readable_end(request.isolation_level == 1) };

@@ -1,13 +1,13 @@
 //! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates, filtered by state,
 //! producer, duration (KIP-994) and a regular expression for their names (KIP-1152).
 
-use crate::api::{RequestContext, TransactionApi};
+use crate::api::{RequestContext, TransactionHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::pattern;
 use crate::txn::TransactionCoordinators;
 use crate::txn::metadata::{TransactionMetadata, TransactionStatus};
-use crate::txn::shard::TransactionShard;
+use crate::txn::shard::TxnCoordinatorShard;
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, ProducerId, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
@@ -15,7 +15,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 
 /// Responds with all transactions that match the filters.
-impl TransactionApi for ListTransactionsRequest {
+impl TransactionHandler for ListTransactionsRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -36,7 +36,7 @@ fn list_transactions(
     now_ms: i64,
     request: &ListTransactionsRequest,
 ) -> Result<ListTransactionsResponse, ErrorCode> {
-    if !txns.shards().all(TransactionShard::is_active) {
+    if !txns.shards().all(TxnCoordinatorShard::is_active) {
         return Err(ErrorCode::CoordinatorLoadInProgress);
     }
     let pattern = request.transactional_id_pattern.as_ref().filter(|pattern| !pattern.is_empty());
@@ -54,7 +54,8 @@ fn list_transactions(
             request.duration_filter < 0 || now_ms.saturating_sub(state.started_at_ms) > request.duration_filter;
         of_state && of_producer && of_duration && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
     };
-    let found = txns.shards().flat_map(TransactionShard::committed).filter(|(id, state)| matches_filters(id, state));
+    let found =
+        txns.shards().flat_map(TxnCoordinatorShard::committed_states).filter(|(id, state)| matches_filters(id, state));
     let listed = found.map(|(id, state)| {
         TransactionState::default()
             .with_transactional_id(TransactionalId(StrBytes::from_string(id.to_string())))

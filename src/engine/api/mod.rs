@@ -94,19 +94,19 @@ pub(crate) struct MetadataView<'a> {
     pub controller: Option<BrokerId>,
 }
 
-/// A request that every broker answers from its metadata.
-pub(crate) trait ImageApi {
+/// A request that every broker handles from its metadata.
+pub(crate) trait MetadataHandler {
     fn handle(view: &MetadataView, header: &RequestHeader, request: &Self) -> Response;
 }
 
-/// A request that the replicas on a broker answer, at once or later.
-pub(crate) trait ReplicaApi {
+/// A request that the replicas on a broker handle, at once or later.
+pub(crate) trait ReplicaHandler {
     fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
 }
 
 impl ReplicaManager {
     /// Handles a client's request about replicas.
-    pub(crate) fn handle_request<R: ReplicaApi>(
+    pub(crate) fn handle_request<R: ReplicaHandler>(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
@@ -118,8 +118,8 @@ impl ReplicaManager {
     }
 }
 
-/// A request that group coordinators answer, at once or later.
-pub(crate) trait GroupApi {
+/// A request that group coordinators handle, at once or later.
+pub(crate) trait GroupHandler {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -129,8 +129,8 @@ pub(crate) trait GroupApi {
     );
 }
 
-/// A request that transaction coordinators answer, at once or later.
-pub(crate) trait TransactionApi {
+/// A request that transaction coordinators handle, at once or later.
+pub(crate) trait TransactionHandler {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -140,8 +140,8 @@ pub(crate) trait TransactionApi {
     );
 }
 
-/// A request that the leaders of share partitions answer, at once or later.
-pub(crate) trait ShareApi {
+/// A request that the leaders of share partitions handle, at once or later.
+pub(crate) trait ShareHandler {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -152,18 +152,19 @@ pub(crate) trait ShareApi {
 }
 
 /// A request that needs several parts of a broker.
-pub(crate) trait BrokerApi {
+pub(crate) trait BrokerHandler {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
 }
 
-/// A request that the controller's broker answers, whichever broker gets it.
-pub(crate) trait AdminApi {
+/// Builds the error response of an admin request. The controller's broker handles such a request, whichever broker
+/// gets it.
+pub(crate) trait AdminErrorResponse {
     /// The response with an error in every part, for a version.
     fn error_response(&self, version: i16, error: ErrorCode) -> Response;
 }
 
 /// An admin request that the active controller decides.
-pub(crate) trait ControllerApi: AdminApi {
+pub(crate) trait ControllerHandler: AdminErrorResponse {
     /// The checks of the receiving broker before it forwards the request.
     fn validate_on_broker(&self, _view: &MetadataView, _caller: &RequestContext) -> Option<Response> {
         None
@@ -172,47 +173,48 @@ pub(crate) trait ControllerApi: AdminApi {
     fn decide(&self, context: &mut AdminContext) -> Response;
 }
 
-/// An admin request that the leader of the metadata quorum answers at once.
-pub(crate) trait QuorumApi: AdminApi {
+/// An admin request that the leader of the metadata quorum handles at once.
+pub(crate) trait QuorumHandler: AdminErrorResponse {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
 }
 
 /// One function for each part in the API table.
 mod dispatch {
     use super::{
-        BrokerApi, ControllerApi, GroupApi, ImageApi, QuorumApi, ReplicaApi, RequestContext, ShareApi, TransactionApi,
+        BrokerHandler, ControllerHandler, GroupHandler, MetadataHandler, QuorumHandler, ReplicaHandler, RequestContext,
+        ShareHandler, TransactionHandler,
     };
-    use crate::api::raft_voters::VotersApi;
+    use crate::api::raft_voters::VoterChangeHandler;
     use crate::broker::Broker;
     use crate::io::Ctx;
     use kafkarium_protocol::codec::AdminRequest;
 
-    pub fn image<R: ImageApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn image<R: MetadataHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         let response = R::handle(&broker.metadata_view(), &caller.header, &request);
         cx.respond(caller.token, response);
     }
 
-    pub fn replicas<R: ReplicaApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn replicas<R: ReplicaHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_replicas(cx, |replicas, cx, rpc, env| replicas.handle_request(cx, rpc, env, &caller, &request));
     }
 
-    pub fn groups<R: GroupApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn groups<R: GroupHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_groups(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
-    pub fn transactions<R: TransactionApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn transactions<R: TransactionHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
-    pub fn shares<R: ShareApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
-        broker.with_shares(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
+    pub fn shares<R: ShareHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+        broker.with_share_partitions(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
-    pub fn broker<R: BrokerApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn broker<R: BrokerHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         R::handle(broker, cx, caller, request);
     }
 
-    pub fn controller<R: ControllerApi + Into<AdminRequest>>(
+    pub fn controller<R: ControllerHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -220,33 +222,33 @@ mod dispatch {
     ) {
         match request.validate_on_broker(&broker.metadata_view(), &caller) {
             Some(response) => cx.respond(caller.token, response),
-            None => broker.forward(cx, caller, request.into()),
+            None => broker.forward_to_controller(cx, caller, request.into()),
         }
     }
 
-    pub fn quorum<R: QuorumApi + Into<AdminRequest>>(
+    pub fn quorum<R: QuorumHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
         request: R,
     ) {
-        broker.forward(cx, caller, request.into());
+        broker.forward_to_controller(cx, caller, request.into());
     }
 
-    pub fn voters<R: VotersApi + Into<AdminRequest>>(
+    pub fn voters<R: VoterChangeHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
         request: R,
     ) {
-        broker.forward(cx, caller, request.into());
+        broker.forward_to_controller(cx, caller, request.into());
     }
 }
 
 macro_rules! define_routes {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         impl Broker {
-            /// Passes a client's request to the part that answers it. Removes secrets first.
+            /// Passes a client's request to the part that handles it. Removes secrets first.
             pub(crate) fn on_request(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
                 let request = secrets::strip_secrets(&request).unwrap_or(request);
                 match request { $(Request::$name(request) => dispatch::$by(self, cx, caller, request),)* }

@@ -2,14 +2,14 @@
 //! replica has them. From version 10 on topics are identified by id.
 
 use crate::api::visible::resolve_offsets_topic;
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::GroupState;
-use crate::group::offsets::Committer;
+use crate::group::classic::ClassicGroupState;
+use crate::group::offsets::CommittingMember;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
-use crate::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
+use crate::group::{GroupCoordinators, GroupOutcome, GroupPostCommit};
 use crate::io::{Ctx, RequestToken};
 use crate::mutant::Mutant;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -20,7 +20,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
-impl GroupApi for OffsetCommitRequest {
+impl GroupHandler for OffsetCommitRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -28,7 +28,7 @@ impl GroupApi for OffsetCommitRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let committer = Committer {
+        let committer = CommittingMember {
             member: Arc::from(request.member_id.as_str()),
             instance: request.group_instance_id.as_deref().map(Arc::from),
             generation: request.generation_id_or_member_epoch,
@@ -52,7 +52,7 @@ fn commit_offsets(
     context: &mut CoordinatorContext,
     group: &Arc<str>,
     token: RequestToken,
-    committer: &Committer,
+    committer: &CommittingMember,
     request: &OffsetCommitRequest,
 ) -> Result<(), ErrorCode> {
     let (image, version) = (context.env.image, committer.version);
@@ -66,8 +66,8 @@ fn commit_offsets(
         checked?;
     }
     // A commit restarts the member's session.
-    shard.with_group(cx, context, group, |group, at, _| {
-        if matches!(group.state(), GroupState::Stable | GroupState::PreparingRebalance) {
+    shard.with_classic_group(cx, context, group, |group, at, _| {
+        if matches!(group.state(), ClassicGroupState::Stable | ClassicGroupState::PreparingRebalance) {
             group.renew_session(&committer.member, at.now);
         }
     });
@@ -98,7 +98,7 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
-    let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+    let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
     shard.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no member of the group
 //! subscribes to.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
-use crate::group::offsets::{tombstone, validate_offset_delete};
+use crate::group::offsets::{offset_tombstone, validate_offset_delete};
 use crate::group::shard::GroupShard;
-use crate::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
+use crate::group::{GroupCoordinators, GroupOutcome, GroupPostCommit};
 use crate::io::Ctx;
 use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
@@ -13,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Deletes offsets, and responds when that is committed.
-impl GroupApi for OffsetDeleteRequest {
+impl GroupHandler for OffsetDeleteRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -26,7 +26,7 @@ impl GroupApi for OffsetDeleteRequest {
         } else {
             let decided = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
-                outcome.follow_ups.push(GroupFollowUp::Respond { token, response: response.into() });
+                outcome.follow_ups.push(GroupPostCommit::Respond { token, response: response.into() });
                 shard.apply_outcome(cx, context, outcome);
                 Ok(())
             });
@@ -45,7 +45,7 @@ fn delete_offsets(
     request: &OffsetDeleteRequest,
 ) -> Result<(GroupOutcome, OffsetDeleteResponse), ErrorCode> {
     let streams = shard.streams_group(group);
-    if shard.group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
+    if shard.classic_group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
         return Err(ErrorCode::GroupIdNotFound);
     }
     let image = shard.appended().group(group);
@@ -53,7 +53,7 @@ fn delete_offsets(
     let mut response = OffsetDeleteResponse::default();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());
-        let checked = match (shard.group(group), shard.consumer_group(group)) {
+        let checked = match (shard.classic_group(group), shard.consumer_group(group)) {
             (Some(classic), _) => validate_offset_delete(classic, &name),
             (None, Some(consumers)) if consumers.is_subscribed_to(&name) => Err(ErrorCode::GroupSubscribedToTopic),
             (None, Some(_)) => Ok(()),
@@ -76,10 +76,10 @@ fn delete_offsets(
             };
             let exists = || {
                 image.is_some_and(|image| image.offset(&name, number).is_some())
-                    || shard.appended().is_unstable(group, &name, number)
+                    || shard.appended().is_offset_unstable(group, &name, number)
             };
             if refused.is_none() && exists() {
-                outcome.records.push(tombstone(group, &name, number));
+                outcome.records.push(offset_tombstone(group, &name, number));
             }
             result.partitions.push(
                 OffsetDeleteResponsePartition::default()

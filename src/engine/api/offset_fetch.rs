@@ -7,7 +7,7 @@
 //! offsets of deleted topics cannot be returned then.
 
 use crate::api::visible::resolve_offsets_topic;
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
@@ -34,9 +34,9 @@ const GROUP_ERROR_FROM: i16 = 2;
 const INVALID_OFFSET: i64 = -1;
 
 /// The requested partitions by topic; `None` for all.
-type RequestedTopics = Option<Vec<(TopicName, Vec<i32>)>>;
+type OffsetFetchTopics = Option<Vec<(TopicName, Vec<i32>)>>;
 
-impl GroupApi for OffsetFetchRequest {
+impl GroupHandler for OffsetFetchRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -49,7 +49,7 @@ impl GroupApi for OffsetFetchRequest {
             let mut unique = BTreeSet::new();
             let results = request.groups.iter().filter(|group| unique.insert(group.group_id.as_str())).map(|group| {
                 let topics = group.topics.as_ref();
-                let mut requested: RequestedTopics = topics
+                let mut requested: OffsetFetchTopics = topics
                     .map(|topics| dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes))));
                 let has_ids = header.version >= TOPIC_IDS_FROM;
                 let unknown = if has_ids { resolve_topic_ids(context.env.image, &mut requested) } else { Vec::new() };
@@ -59,7 +59,7 @@ impl GroupApi for OffsetFetchRequest {
                 let result = OffsetFetchResponseGroup::default().with_group_id(group.group_id.clone());
                 match found {
                     Ok(topics) if has_ids => {
-                        let unknown = error_topics(context.env.image, Some(unknown), ErrorCode::UnknownTopicId);
+                        let unknown = topic_error_entries(context.env.image, Some(unknown), ErrorCode::UnknownTopicId);
                         let topics = topics.into_iter().filter_map(|topic| with_topic_id(context.env.image, topic));
                         result.with_topics(topics.chain(unknown).collect())
                     }
@@ -85,7 +85,7 @@ fn dedup_partitions<'a>(topics: impl Iterator<Item = (&'a TopicName, &'a Vec<i32
 }
 
 /// Replaces the ids of requested topics with their names. Returns the topics with unknown ids.
-fn resolve_topic_ids(image: &MetadataImage, requested: &mut RequestedTopics) -> Vec<(TopicName, Vec<i32>)> {
+fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -> Vec<(TopicName, Vec<i32>)> {
     let Some(topics) = requested else { return Vec::new() };
     let mut unknown = Vec::new();
     topics.retain_mut(|(name, numbers)| match resolve_offsets_topic(image, TOPIC_IDS_FROM, name) {
@@ -114,7 +114,7 @@ fn single_group_response(
     request: &OffsetFetchRequest,
 ) -> OffsetFetchResponse {
     let topics = request.topics.as_ref();
-    let requested: RequestedTopics =
+    let requested: OffsetFetchTopics =
         topics.map(|topics| dedup_partitions(topics.iter().map(|topic| (&topic.name, &topic.partition_indexes))));
     let (topics, error) = match fetch_group_offsets(
         groups,
@@ -125,7 +125,7 @@ fn single_group_response(
         (None, -1),
     ) {
         Ok(topics) => (topics, ErrorCode::None),
-        Err(error) => (error_topics(context.env.image, requested, error), error),
+        Err(error) => (topic_error_entries(context.env.image, requested, error), error),
     };
     let response = OffsetFetchResponse::default()
         .with_topics(topics.into_iter().map(|topic| to_legacy_topic(topic, version)).collect());
@@ -136,7 +136,7 @@ fn fetch_group_offsets(
     groups: &mut GroupCoordinators,
     context: &CoordinatorContext,
     group: &str,
-    requested: RequestedTopics,
+    requested: OffsetFetchTopics,
     require_stable: bool,
     (member, epoch): (Option<&str>, i32),
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
@@ -150,7 +150,7 @@ fn fetch_group_offsets(
             let is_unstable = |number| {
                 [shard.appended(), shard.committed()]
                     .iter()
-                    .any(|image| image.is_unstable(group, topic.name.as_str(), number))
+                    .any(|image| image.is_offset_unstable(group, topic.name.as_str(), number))
             };
             for partition in topic.partitions.iter_mut().filter(|partition| is_unstable(partition.partition_index)) {
                 *partition = OffsetFetchResponsePartitions::default()
@@ -168,7 +168,7 @@ fn fetch_group_offsets(
 fn committed_offsets(
     metadata: &MetadataImage,
     image: Option<&GroupImage>,
-    requested: RequestedTopics,
+    requested: OffsetFetchTopics,
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(requested) = requested else {
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
@@ -187,9 +187,9 @@ fn committed_offsets(
     requested.into_iter().map(topic).collect()
 }
 
-fn error_topics(
+fn topic_error_entries(
     metadata: &MetadataImage,
-    requested: RequestedTopics,
+    requested: OffsetFetchTopics,
     error: ErrorCode,
 ) -> Vec<OffsetFetchResponseTopics> {
     let mut topics = committed_offsets(metadata, None, Some(requested.unwrap_or_default()));

@@ -1,9 +1,9 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
 //! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
 
-use crate::api::{ReplicaApi, RequestContext};
+use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -12,7 +12,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{EpochEnd, PartitionId};
 
 /// Responds with the largest epoch that is not above the requested one, and its end offset.
-impl ReplicaApi for OffsetForLeaderEpochRequest {
+impl ReplicaHandler for OffsetForLeaderEpochRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,
@@ -52,6 +52,6 @@ fn end_of_epoch(
     id: PartitionId,
     requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
-    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, ReplicaAccess::Leader)?;
+    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, RequiredReplicaRole::Leader)?;
     Ok(replica.log.epoch_end(requested.leader_epoch))
 }

@@ -9,16 +9,16 @@
 //! regardless of its timeout. A batch that follows a batch of the same producer that was just refused with a retriable
 //! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
-use crate::log::RecordError;
+use crate::log::InvalidRecordError;
 use crate::mutant::Mutant;
 use crate::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
-use crate::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor, set_error};
-use crate::replica::verification::VerificationResults;
+use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition, set_partition_error};
+use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::txn::verification::{DeferredRequest, TransactionalRequest};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -30,19 +30,19 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 /// The first version with topic ids.
 const IDS_FROM: i16 = 13;
 
-impl BrokerApi for ProduceRequest {
+impl BrokerHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(cx, DeferredRequest { caller, request: TransactionalRequest::Produce(request) });
+        broker.verify_and_execute(cx, DeferredTxnRequest { caller, request: TransactionalRequest::Produce(request) });
     }
 }
 
 /// Writes records after coordinators have verified their transactions.
-pub(crate) fn write_verified(
+pub(crate) fn append_verified(
     broker: &mut Broker,
     cx: &mut Ctx,
     caller: &RequestContext,
     request: ProduceRequest,
-    verified: &VerificationResults,
+    verified: &TxnVerificationResults,
 ) {
     broker.with_replicas(cx, |replicas, cx, rpc, env| {
         replicas.run_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
@@ -56,12 +56,12 @@ pub(crate) fn append_records(
     env: &ReplicaEnv,
     &RequestContext { token, connection, ref header, .. }: &RequestContext,
     request: ProduceRequest,
-    verified: &VerificationResults,
+    verified: &TxnVerificationResults,
 ) {
     let acks = request.acks;
-    let terms =
+    let params =
         ProduceParams { acks, version: header.version, has_transactional_id: request.transactional_id.is_some() };
-    let mut draft = PendingResponse::Produce(ProduceResponse::default());
+    let mut pending = ParkedResponse::Produce(ProduceResponse::default());
     let mut parked = Vec::new();
     let mut has_failed = false;
     for (topic_at, topic) in request.topic_data.into_iter().enumerate() {
@@ -69,30 +69,30 @@ pub(crate) fn append_records(
         // An id of zeros is unknown too.
         let found = found.map_err(|error| if header.version >= IDS_FROM { ErrorCode::UnknownTopicId } else { error });
         let topic_response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
-        add_topic(&mut draft, topic_response);
+        add_topic(&mut pending, topic_response);
         for (partition_at, data) in topic.partition_data.into_iter().enumerate() {
             let at = (topic_at, partition_at);
             let id = PartitionId::new(found.unwrap_or(TopicId::NONE), data.index);
             let outcome = found.map_err(ProduceError::from_code).and_then(|_| {
                 let guard = verified.get(&id).copied().transpose();
-                replicas.append_from_client(cx, env, id, data.records.as_ref(), terms, guard)
+                replicas.append_from_client(cx, env, id, data.records.as_ref(), params, guard)
             });
-            let waiting = add_partition_result(&mut draft, at, env, id, acks, outcome);
+            let waiting = add_partition_result(&mut pending, at, env, id, acks, outcome);
             has_failed |= waiting.is_err();
             parked.extend(waiting.ok().flatten());
         }
     }
     if acks == 0 {
-        cx.push(Effect::NoResponse { token });
+        cx.push_effect(Effect::NoResponse { token });
         if has_failed {
             // The only way to report an error to a client with acks=0 (KafkaApis.handleProduceRequest).
-            cx.push(Effect::CloseConnection(connection));
+            cx.push_effect(Effect::CloseConnection(connection));
         }
         return;
     }
     let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
-    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedPartition| waiting.partition).collect();
-    if replicas.park(cx, token, connection, deadline, draft, parked).is_some() {
+    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &PartitionWait| waiting.partition).collect();
+    if replicas.park(cx, token, connection, deadline, pending, parked).is_some() {
         for id in waits {
             // The records may already be persisted, if they are duplicates.
             replicas.complete_persisted_waits(cx, env, id);
@@ -101,27 +101,27 @@ pub(crate) fn append_records(
     }
 }
 
-fn record_error_to_wire(error: RecordError) -> BatchIndexAndErrorMessage {
+fn record_error_to_wire(error: InvalidRecordError) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage::default()
         .with_batch_index(error.batch_index)
         .with_batch_index_error_message(Some(StrBytes::from_string(error.message)))
 }
 
-fn add_topic(draft: &mut PendingResponse, topic: TopicProduceResponse) {
-    if let PendingResponse::Produce(response) = draft {
+fn add_topic(pending: &mut ParkedResponse, topic: TopicProduceResponse) {
+    if let ParkedResponse::Produce(response) = pending {
         response.responses.push(topic);
     }
 }
 
 /// Stores a partition's result. Returns what it waits for, if it waits.
 fn add_partition_result(
-    draft: &mut PendingResponse,
+    pending: &mut ParkedResponse,
     at: (usize, usize),
     env: &ReplicaEnv,
     id: PartitionId,
     acks: i16,
     outcome: Result<ClientAppendInfo, ProduceError>,
-) -> Result<Option<ParkedPartition>, ()> {
+) -> Result<Option<PartitionWait>, ()> {
     let mut result = PartitionProduceResponse::default()
         .with_index(id.partition)
         .with_base_offset(-1)
@@ -135,9 +135,9 @@ fn add_partition_result(
             result.log_append_time_ms = written.log_append_time_ms;
             result.log_start_offset = written.log_start;
             let is_leader_enough = acks == 1 || env.config.has_mutant(Mutant::AckBeforeIsr);
-            let wait_for = if is_leader_enough { WaitFor::Persisted } else { WaitFor::Replicated };
+            let wait_for = if is_leader_enough { WaitCondition::Persisted } else { WaitCondition::Replicated };
             let waits = !(written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce));
-            waiting = (acks != 0 && waits).then_some(ParkedPartition {
+            waiting = (acks != 0 && waits).then_some(PartitionWait {
                 at,
                 partition: id,
                 offset: written.next_offset,
@@ -152,12 +152,12 @@ fn add_partition_result(
             error_code = Some(error.code);
         }
     }
-    if let PendingResponse::Produce(response) = draft {
+    if let ParkedResponse::Produce(response) = pending {
         response.responses[at.0].partition_responses.push(result);
     }
     match error_code {
         Some(code) => {
-            set_error(draft, at, code, env.image, id);
+            set_partition_error(pending, at, code, env.image, id);
             Err(())
         }
         None => Ok(waiting),

@@ -7,8 +7,8 @@
 //! A leader that is to be removed first hands over the leadership, and the next leader handles the request. In Kafka it
 //! leads until the change is committed.
 
-use crate::active_controller::{ReadyResponse, RequestOrigin};
-use crate::api::AdminApi;
+use crate::active_controller::{ReadyControllerReply, RequestOrigin};
+use crate::api::AdminErrorResponse;
 use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::quorum::{Quorum, VoterChangeError};
@@ -21,7 +21,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// A change of the voters.
-pub(crate) trait VotersApi: AdminApi {
+pub(crate) trait VoterChangeHandler: AdminErrorResponse {
     /// The cluster id in the request, if there is one.
     fn cluster_id(&self) -> Option<&str>;
     /// Starts the change, and returns the offset of its record.
@@ -33,7 +33,7 @@ pub(crate) trait VotersApi: AdminApi {
     fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response;
 }
 
-impl VotersApi for AddRaftVoterRequest {
+impl VoterChangeHandler for AddRaftVoterRequest {
     fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
     }
@@ -47,7 +47,7 @@ impl VotersApi for AddRaftVoterRequest {
     }
 }
 
-impl VotersApi for RemoveRaftVoterRequest {
+impl VoterChangeHandler for RemoveRaftVoterRequest {
     fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
     }
@@ -78,7 +78,7 @@ fn error_code(error: VoterChangeError) -> ErrorCode {
 
 impl Broker {
     /// Changes the voters, as the leader of the quorum.
-    pub(super) fn change_voters<R: VotersApi>(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &R) {
+    pub(super) fn change_voters<R: VoterChangeHandler>(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &R) {
         if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id) {
             let message = StrBytes::from_static_str("The request is for another cluster.");
             return self.send_admin_response(
@@ -95,7 +95,7 @@ impl Broker {
             }
             Err(VoterChangeError::IsLeader) => {
                 self.quorum.hand_over_leadership(cx, &mut self.rpc);
-                self.deliver_controller_response(cx, ReadyResponse { origin, reply: None });
+                self.deliver_controller_response(cx, ReadyControllerReply { origin, reply: None });
             }
             Err(error) => {
                 let message = StrBytes::from_string(error.to_string());

@@ -2,12 +2,12 @@
 //! response is sent when this is stored.
 
 use crate::api::share_fetch::member_key;
-use crate::api::{RequestContext, ShareApi};
+use crate::api::{RequestContext, ShareHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
 use crate::share::leader::SharePartitionManager;
-use crate::share::request::{ShareRequest, ShareRequestKind};
+use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -15,7 +15,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// Responds when the acknowledgements are stored.
-impl ShareApi for ShareAcknowledgeRequest {
+impl ShareHandler for ShareAcknowledgeRequest {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -59,7 +59,7 @@ fn start_acknowledge(
             ack_batches.push(batches.map(batch).collect());
         }
     }
-    let request = ShareRequest {
+    let request = PendingShareRequest {
         token: caller.token,
         connection: caller.connection,
         client: caller.client.clone(),

@@ -1,13 +1,13 @@
 //! ShareFetch (key 78, versions 1 and 2, KIP-932): a member of a share group acknowledges its records, and gets new
 //! ones. From version 2 on it can limit the number of records exactly (KIP-1206), and renew its locks (KIP-1222).
 
-use crate::api::{RequestContext, ShareApi};
+use crate::api::{RequestContext, ShareHandler};
 use crate::controller::features::SHARE_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
-use crate::share::leader::{MemberKey, SharePartitionManager};
-use crate::share::request::{ShareFetchLimits, ShareRequest, ShareRequestKind};
+use crate::share::leader::{ShareMemberKey, SharePartitionManager};
+use crate::share::request::{PendingShareRequest, ShareFetchLimits, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::share_fetch_request::FetchPartition;
 use kafka_protocol::messages::{GroupId, ShareFetchRequest, ShareFetchResponse};
@@ -18,7 +18,7 @@ use kafkarium_protocol::newer_versions::{ACQUIRE_MODE, FETCH_IS_RENEW_ACK};
 use std::sync::Arc;
 
 /// Responds at once, or when there are records.
-impl ShareApi for ShareFetchRequest {
+impl ShareHandler for ShareFetchRequest {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -42,8 +42,8 @@ pub(super) fn member_key(
     context: &CoordinatorContext,
     group: Option<&GroupId>,
     member: Option<&StrBytes>,
-) -> Result<MemberKey, ErrorCode> {
-    if context.env.image.feature(SHARE_VERSION) < 1 {
+) -> Result<ShareMemberKey, ErrorCode> {
+    if context.env.image.feature_level(SHARE_VERSION) < 1 {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let group = group.filter(|group| !group.is_empty()).ok_or(ErrorCode::InvalidRequest)?;
@@ -93,7 +93,7 @@ fn start_fetch(
         batch_size: i64::from(request.batch_size.max(1)),
     };
     let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0);
-    let request = ShareRequest {
+    let request = PendingShareRequest {
         token: caller.token,
         connection: caller.connection,
         client: caller.client.clone(),

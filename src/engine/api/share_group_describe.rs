@@ -1,7 +1,7 @@
 //! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a share group. Groups of
 //! other types are not found.
 
-use crate::api::{GroupApi, RequestContext, visible};
+use crate::api::{GroupHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::share::assignor;
@@ -17,7 +17,7 @@ use kafkarium_protocol::messages::text;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl GroupApi for ShareGroupDescribeRequest {
+impl GroupHandler for ShareGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -30,7 +30,7 @@ impl GroupApi for ShareGroupDescribeRequest {
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let mut described = match groups.group_for_read(context, GroupKind::Share, id) {
                 Ok(group) => describe_group(context.env.image, &group.share),
-                Err((error, message)) => error_group(error, message),
+                Err((error, message)) => group_error_entry(error, message),
             };
             described.authorized_operations =
                 visible::group_operations(request.include_authorized_operations, described.error_code);
@@ -41,13 +41,13 @@ impl GroupApi for ShareGroupDescribeRequest {
     }
 }
 
-fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup::default().with_error_code(error.code()).with_error_message(message.map(StrBytes::from_string))
 }
 
 fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> DescribedGroup {
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
-        let current = group.current(id);
+        let current = group.current_assignment(id);
         let topics = current.assigned.iter().filter_map(|(id, numbers)| {
             let topic = metadata.topics.get(id)?;
             Some(
@@ -67,7 +67,7 @@ fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> Describe
             .with_assignment(Assignment::default().with_topic_partitions(topics.collect()))
     };
     DescribedGroup::default()
-        .with_group_state(StrBytes::from_static_str(group.state()))
+        .with_group_state(StrBytes::from_static_str(group.state_name()))
         .with_group_epoch(group.epoch())
         .with_assignment_epoch(group.target_epoch())
         .with_assignor_name(StrBytes::from_static_str(assignor::ASSIGNOR_NAME))

@@ -1,7 +1,7 @@
 //! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends heartbeats, gets its
 //! partitions, and leaves. Clients choose their member ids.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::controller::features::SHARE_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
@@ -16,7 +16,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.
-impl GroupApi for ShareGroupHeartbeatRequest {
+impl GroupHandler for ShareGroupHeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -24,7 +24,7 @@ impl GroupApi for ShareGroupHeartbeatRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let api_error = match context.env.image.feature(SHARE_VERSION) {
+        let api_error = match context.env.image.feature_level(SHARE_VERSION) {
             ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
             _ => validate_request(request).err(),
         };
@@ -41,7 +41,7 @@ impl GroupApi for ShareGroupHeartbeatRequest {
             client_host: client_host(header),
         };
         let found = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-            shard.share_heartbeat(cx, context, group, &heartbeat, token);
+            shard.handle_share_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
             cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));

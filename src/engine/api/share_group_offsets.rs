@@ -5,12 +5,12 @@
 //!
 //! Deviation from Kafka: the lag is returned only for partitions with a replica on this broker.
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
-use crate::share::state_client::{GroupToDescribe, RequestAndResponse, ShareOperation, ShareOperationKind};
+use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind, ShareOffsetsQuery, ShareStateExchange};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{
     alter_share_group_offsets_response as altered, delete_share_group_offsets_response as deleted,
@@ -32,14 +32,14 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
 }
 
-impl BrokerApi for m::DescribeShareGroupOffsetsRequest {
+impl BrokerHandler for m::DescribeShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let groups = broker.with_groups(cx, |groups, _, context| {
             request
                 .groups
                 .iter()
                 .map(|requested| resolve_partitions(groups, context, requested))
-                .collect::<Vec<GroupToDescribe>>()
+                .collect::<Vec<ShareOffsetsQuery>>()
         });
         let mut requests = Vec::new();
         for group in &groups {
@@ -51,8 +51,8 @@ impl BrokerApi for m::DescribeShareGroupOffsetsRequest {
                 op: ShareStateOp::Summary,
             }));
         }
-        let kind = ShareOperationKind::Describe { token: caller.token, version: caller.header.version, groups };
-        broker.begin_share_operation(cx, ShareOperation { kind, requests });
+        let kind = MultiShareStateOpKind::Describe { token: caller.token, version: caller.header.version, groups };
+        broker.begin_share_operation(cx, MultiShareStateOp { kind, requests });
     }
 }
 
@@ -60,8 +60,8 @@ fn resolve_partitions(
     groups: &mut GroupCoordinators,
     context: &CoordinatorContext,
     requested: &m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
-) -> GroupToDescribe {
-    let refused = |error| GroupToDescribe { id: requested.group_id.clone(), error, partitions: Vec::new() };
+) -> ShareOffsetsQuery {
+    let refused = |error| ShareOffsetsQuery { id: requested.group_id.clone(), error, partitions: Vec::new() };
     let shard = match groups.shard_for_read(context, &requested.group_id) {
         Ok(shard) => shard,
         Err(error) => return refused(error),
@@ -96,19 +96,19 @@ fn resolve_partitions(
             partitions
         }
     };
-    GroupToDescribe { partitions, ..refused(ErrorCode::None) }
+    ShareOffsetsQuery { partitions, ..refused(ErrorCode::None) }
 }
 
 /// The response to DescribeShareGroupOffsets.
 pub(crate) fn describe_response(
     broker: &Broker,
     version: i16,
-    groups: &[GroupToDescribe],
-    results: &[RequestAndResponse],
+    groups: &[ShareOffsetsQuery],
+    results: &[ShareStateExchange],
 ) -> m::DescribeShareGroupOffsetsResponse {
     let states = results.iter().map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
-    let group = |group: &GroupToDescribe| {
+    let group = |group: &ShareOffsetsQuery| {
         let id: Arc<str> = Arc::from(group.id.as_str());
         let mut topics: Vec<described::DescribeShareGroupOffsetsResponseTopic> = Vec::new();
         for (name, number, partition_id) in &group.partitions {
@@ -149,7 +149,7 @@ fn share_lag(broker: &Broker, partition_id: PartitionId, state: &ShareStateRespo
     is_known.then(|| (end - state.start_offset - i64::from(state.complete_count)).max(0))
 }
 
-impl BrokerApi for m::AlterShareGroupOffsetsRequest {
+impl BrokerHandler for m::AlterShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::AlterShareGroupOffsetsResponse::default();
         let mut offsets = Vec::new();
@@ -181,7 +181,7 @@ impl BrokerApi for m::AlterShareGroupOffsetsRequest {
         let started = broker.with_groups(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_offsets_alterable(id)?;
-                let kind = ShareOperationKind::Alter { token: caller.token, group: Arc::clone(id), response };
+                let kind = MultiShareStateOpKind::Alter { token: caller.token, group: Arc::clone(id), response };
                 shard.set_share_offsets(cx, context, id, &offsets, kind);
                 Ok(())
             });
@@ -197,7 +197,7 @@ impl BrokerApi for m::AlterShareGroupOffsetsRequest {
 /// The response to AlterShareGroupOffsets, with the coordinators' results.
 pub(crate) fn alter_response(
     mut response: m::AlterShareGroupOffsetsResponse,
-    results: &[RequestAndResponse],
+    results: &[ShareStateExchange],
 ) -> m::AlterShareGroupOffsetsResponse {
     for (requested, result) in results.iter().filter(|(_, result)| !result.error.is_none()) {
         let topics = response.responses.iter_mut().filter(|topic| topic.topic_id == requested.partition.topic.0);
@@ -211,7 +211,7 @@ pub(crate) fn alter_response(
     response
 }
 
-impl BrokerApi for m::DeleteShareGroupOffsetsRequest {
+impl BrokerHandler for m::DeleteShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::DeleteShareGroupOffsetsResponse::default();
         let mut topic_ids = BTreeSet::new();
@@ -230,8 +230,8 @@ impl BrokerApi for m::DeleteShareGroupOffsetsRequest {
         let started = broker.with_groups(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_group_empty(id)?;
-                let kind = ShareOperationKind::Delete { token: caller.token, group: Arc::clone(id), response };
-                shard.delete_states(cx, context, id, |topic| topic_ids.contains(&topic), kind);
+                let kind = MultiShareStateOpKind::Delete { token: caller.token, group: Arc::clone(id), response };
+                shard.delete_share_states(cx, context, id, |topic| topic_ids.contains(&topic), kind);
                 Ok(())
             });
             started.flatten()
@@ -246,7 +246,7 @@ impl BrokerApi for m::DeleteShareGroupOffsetsRequest {
 /// The response to DeleteShareGroupOffsets, with the coordinators' results.
 pub(crate) fn delete_response(
     mut response: m::DeleteShareGroupOffsetsResponse,
-    results: &[RequestAndResponse],
+    results: &[ShareStateExchange],
 ) -> m::DeleteShareGroupOffsetsResponse {
     for (requested, result) in results.iter().filter(|(_, result)| !result.error.is_none()) {
         for topic in response.responses.iter_mut().filter(|topic| topic.topic_id == requested.partition.topic.0) {

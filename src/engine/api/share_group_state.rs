@@ -2,10 +2,10 @@
 //! (84), WriteShareGroupState (85), DeleteShareGroupState (86) and ReadShareGroupStateSummary (87). The brokers of this
 //! program use messages of their own (`protocol/share_state.rs`); these are for other programs.
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::share::state_client::{RequestAndResponse, ShareOperation, ShareOperationKind};
+use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind, ShareStateExchange};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -13,11 +13,13 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
-use kafkarium_protocol::share_state::{DeliveryState, ShareStateOp, ShareStateRequest, ShareStateResponse, StateBatch};
+use kafkarium_protocol::share_state::{
+    DeliveryState, ShareStateBatch, ShareStateOp, ShareStateRequest, ShareStateResponse,
+};
 use std::sync::Arc;
 
 /// A request to the coordinator of share partitions.
-pub(crate) trait ShareStateApi {
+pub(crate) trait ShareStateApiRequest {
     const API: ApiKey;
 
     /// The requests for each partition.
@@ -26,7 +28,7 @@ pub(crate) trait ShareStateApi {
 
 macro_rules! define_state_apis {
     ($($api:ident, $request:ident, $partition:ident => $ask:expr;)*) => {
-        $(impl ShareStateApi for m::$request {
+        $(impl ShareStateApiRequest for m::$request {
             const API: ApiKey = ApiKey::$api;
 
             fn partition_requests(&self) -> Vec<ShareStateRequest> {
@@ -43,10 +45,10 @@ macro_rules! define_state_apis {
             }
         }
 
-        impl BrokerApi for m::$request {
+        impl BrokerHandler for m::$request {
             fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-                let kind = ShareOperationKind::State { token: caller.token, api: Self::API };
-                broker.begin_share_operation(cx, ShareOperation { kind, requests: request.partition_requests() });
+                let kind = MultiShareStateOpKind::State { token: caller.token, api: Self::API };
+                broker.begin_share_operation(cx, MultiShareStateOp { kind, requests: request.partition_requests() });
             }
         })*
     };
@@ -59,16 +61,16 @@ define_state_apis! {
     ReadShareGroupState, ReadShareGroupStateRequest, partition => ShareStateOp::Read {
         leader_epoch: partition.leader_epoch,
     };
-    WriteShareGroupState, WriteShareGroupStateRequest, partition => write_op(partition);
+    WriteShareGroupState, WriteShareGroupStateRequest, partition => parse_write_op(partition);
     DeleteShareGroupState, DeleteShareGroupStateRequest, partition => ShareStateOp::Delete;
     ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateOp::Summary;
 }
 
-fn write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOp {
-    let batches = partition.state_batches.iter().map(|batch| StateBatch {
+fn parse_write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOp {
+    let batches = partition.state_batches.iter().map(|batch| ShareStateBatch {
         first: batch.first_offset,
         last: batch.last_offset,
-        state: DeliveryState::from_number(batch.delivery_state),
+        state: DeliveryState::from_code(batch.delivery_state),
         count: batch.delivery_count,
     });
     ShareStateOp::Write {
@@ -108,10 +110,10 @@ pub(crate) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, erro
         let response = ShareStateResponse::from_error(request.api_name(), error);
         (request, response)
     };
-    build_response(api, &requests.into_iter().map(with_error).collect::<Vec<RequestAndResponse>>())
+    build_response(api, &requests.into_iter().map(with_error).collect::<Vec<ShareStateExchange>>())
 }
 
-pub(crate) fn build_response(api: ApiKey, responses: &[RequestAndResponse]) -> Response {
+pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> Response {
     match api {
         ApiKey::InitializeShareGroupState => {
             let results =
@@ -124,7 +126,7 @@ pub(crate) fn build_response(api: ApiKey, responses: &[RequestAndResponse]) -> R
                     m::read_share_group_state_response::StateBatch::default()
                         .with_first_offset(batch.first)
                         .with_last_offset(batch.last)
-                        .with_delivery_state(batch.state.number())
+                        .with_delivery_state(batch.state.code())
                         .with_delivery_count(batch.count)
                 });
                 let result = result.with_state_epoch(state.state_epoch).with_start_offset(state.start_offset);

@@ -1,11 +1,11 @@
 //! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and members of a Streams
 //! group, with their tasks.
 
-use crate::api::{GroupApi, RequestContext, visible};
+use crate::api::{GroupHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
-use crate::group::streams::handlers::task_ids;
+use crate::group::streams::handlers::tasks_to_wire;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::group::streams::record::{StreamsMember, TaskSet};
+use crate::group::streams::record::{StreamsMember, TasksByRole};
 use crate::group::streams::topics::configure_topics;
 use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
@@ -17,7 +17,7 @@ use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDesc
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl GroupApi for StreamsGroupDescribeRequest {
+impl GroupHandler for StreamsGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -30,7 +30,7 @@ impl GroupApi for StreamsGroupDescribeRequest {
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
             let described = match groups.group_for_read(context, GroupKind::Streams, id) {
                 Ok(group) => describe_group(context, &group.streams),
-                Err((error, message)) => error_group(error, message),
+                Err((error, message)) => group_error_entry(error, message),
             };
             let authorized_operations =
                 visible::group_operations(request.include_authorized_operations, described.error_code);
@@ -41,7 +41,7 @@ impl GroupApi for StreamsGroupDescribeRequest {
     }
 }
 
-fn error_group(error: ErrorCode, message: Option<String>) -> DescribedGroup {
+fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup {
         error_code: error.code(),
         error_message: message.as_deref().map(text),
@@ -85,11 +85,11 @@ fn describe_topology(context: &CoordinatorContext, group: &StreamsGroupImage) ->
 }
 
 fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMember) -> DescribedMember {
-    let current = group.current(id);
-    let assignment = |tasks: &TaskSet| Assignment {
-        active_tasks: task_ids(&tasks.active),
-        standby_tasks: task_ids(&tasks.standby),
-        warmup_tasks: task_ids(&tasks.warmup),
+    let current = group.current_assignment(id);
+    let assignment = |tasks: &TasksByRole| Assignment {
+        active_tasks: tasks_to_wire(&tasks.active),
+        standby_tasks: tasks_to_wire(&tasks.standby),
+        warmup_tasks: tasks_to_wire(&tasks.warmup),
     };
     DescribedMember {
         member_id: text(id),
@@ -105,7 +105,7 @@ fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMem
         task_offsets: Vec::new(),
         task_end_offsets: Vec::new(),
         assignment: assignment(&current.assigned),
-        target_assignment: assignment(&group.target(id)),
+        target_assignment: assignment(&group.target_assignment(id)),
         is_classic: false,
     }
 }

@@ -2,13 +2,13 @@
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
 //! the member.
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::controller::features::STREAMS_VERSION;
 use crate::group::consumer::update::GroupError;
 use crate::group::responses::client_host;
 use crate::group::streams::handlers::heartbeat_error_response;
-use crate::group::streams::record::{TaskSet, Tasks};
+use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::check_topic_names;
 use crate::group::streams::update::StreamsHeartbeat;
 use crate::io::Ctx;
@@ -24,9 +24,9 @@ use std::sync::Arc;
 const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// Passes a member's heartbeat to its group.
-impl BrokerApi for StreamsGroupHeartbeatRequest {
+impl BrokerHandler for StreamsGroupHeartbeatRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let api_error = match broker.metadata_view().image.feature(STREAMS_VERSION) {
+        let api_error = match broker.metadata_view().image.feature_level(STREAMS_VERSION) {
             ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
             _ => request
                 .topology
@@ -41,7 +41,7 @@ impl BrokerApi for StreamsGroupHeartbeatRequest {
         let heartbeat = StreamsHeartbeat { client: caller.client.clone(), ..parse_heartbeat(&caller.header, &request) };
         let found = broker.with_groups(cx, |groups, cx, context| {
             groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
-                shard.streams_heartbeat(cx, context, group, &heartbeat, caller.token)
+                shard.handle_streams_heartbeat(cx, context, group, &heartbeat, caller.token)
             })
         });
         match found {
@@ -124,11 +124,11 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupE
 
 fn parse_heartbeat(header: &RequestHeader, request: &StreamsGroupHeartbeatRequest) -> StreamsHeartbeat {
     let arc = |text: &StrBytes| Arc::from(text.as_str());
-    let tasks = |ids: &Option<Vec<TaskIds>>| -> Tasks {
+    let tasks = |ids: &Option<Vec<TaskIds>>| -> SubtopologyTasks {
         let filled = ids.iter().flatten().filter(|ids| !ids.partitions.is_empty());
         filled.map(|ids| (arc(&ids.subtopology_id), ids.partitions.iter().copied().collect())).collect()
     };
-    let owned = || TaskSet {
+    let owned = || TasksByRole {
         active: tasks(&request.active_tasks),
         standby: tasks(&request.standby_tasks),
         warmup: tasks(&request.warmup_tasks),

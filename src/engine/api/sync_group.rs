@@ -1,13 +1,13 @@
 //! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member gets its own when
 //! they are committed.
 
-use crate::api::{GroupApi, RequestContext};
+use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::consumer::handlers::sync_error_response;
-use crate::group::member::WaitingRequest;
+use crate::group::member::WaitingGroupRequest;
 use crate::group::responses::sync_response;
-use crate::group::session::SyncParams;
+use crate::group::session::SyncGroupParams;
 use crate::io::Ctx;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupRequest;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 const PROTOCOLS_FROM: i16 = 5;
 
 /// Passes a member's SyncGroup to its group.
-impl GroupApi for SyncGroupRequest {
+impl GroupHandler for SyncGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -37,8 +37,8 @@ impl GroupApi for SyncGroupRequest {
         let assignment = |given: &kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment| {
             (Arc::from(given.member_id.as_str()), Bytes::copy_from_slice(&given.assignment))
         };
-        let sync = SyncParams {
-            request: WaitingRequest { token, version: header.version },
+        let sync = SyncGroupParams {
+            request: WaitingGroupRequest { token, version: header.version },
             member: Arc::from(request.member_id.as_str()),
             instance: request.group_instance_id.as_deref().map(Arc::from),
             generation: request.generation_id,
@@ -53,7 +53,7 @@ impl GroupApi for SyncGroupRequest {
                 }
                 return Some(());
             }
-            shard.with_group(cx, context, group, |group, at, out| group.sync(at, sync, out))
+            shard.with_classic_group(cx, context, group, |group, at, out| group.sync(at, sync, out))
         });
         match found {
             Ok(Some(())) => {}

@@ -1,17 +1,17 @@
 //! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the transaction commits. From
 //! version 5 on this request also adds the group's partition to the transaction (KIP-890).
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
-use crate::group::offsets::Committer;
+use crate::group::offsets::CommittingMember;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
-use crate::group::{self, GroupFollowUp, GroupOutcome};
+use crate::group::{self, GroupOutcome, GroupPostCommit};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
-use crate::replica::verification::{VerificationGuard, VerificationRequest, VerificationResults, is_enabled};
-use crate::txn::verification::{DeferredRequest, TransactionalRequest};
+use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -35,11 +35,11 @@ fn to_legacy_error(error: ErrorCode) -> ErrorCode {
     }
 }
 
-impl BrokerApi for TxnOffsetCommitRequest {
+impl BrokerHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.verify_and_execute(
             cx,
-            DeferredRequest { caller, request: TransactionalRequest::TxnOffsetCommit(request) },
+            DeferredTxnRequest { caller, request: TransactionalRequest::TxnOffsetCommit(request) },
         );
     }
 }
@@ -50,7 +50,7 @@ pub(crate) fn verification_request(
     cx: &mut Ctx,
     version: i16,
     request: &TxnOffsetCommitRequest,
-) -> Option<VerificationRequest> {
+) -> Option<TxnVerificationRequest> {
     let producer = (request.producer_id.0, request.producer_epoch);
     let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
@@ -65,7 +65,7 @@ pub(crate) fn commit_verified(
     cx: &mut Ctx,
     caller: &RequestContext,
     request: &TxnOffsetCommitRequest,
-    verified: &VerificationResults,
+    verified: &TxnVerificationResults,
 ) {
     let result = broker.with_groups(cx, |groups, cx, context| {
         if request.group_id.is_empty() {
@@ -110,7 +110,7 @@ fn commit_offsets(
     guard: Option<VerificationGuard>,
 ) -> Result<(), ErrorCode> {
     let producer = (request.producer_id.0, request.producer_epoch);
-    let committer = Committer {
+    let committer = CommittingMember {
         member: Arc::from(request.member_id.as_str()),
         instance: request.group_instance_id.as_deref().map(Arc::from),
         generation: request.generation_id,
@@ -153,7 +153,7 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
-    let follow_ups = vec![GroupFollowUp::Respond { token: caller.token, response: response.into() }];
+    let follow_ups = vec![GroupPostCommit::Respond { token: caller.token, response: response.into() }];
     shard.apply_outcome(
         cx,
         context,

@@ -5,10 +5,10 @@ use crate::api::{produce, txn_offset_commit};
 use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::replica::resolve_topic;
-use crate::replica::verification::{VerificationRequest, VerificationResults};
+use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults};
 use crate::rpc::RpcPurpose;
-use crate::txn::verification::{DeferredRequest, PendingVerification, TransactionalRequest};
-use crate::txn::{AddRequester, coordinator_of};
+use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalRequest};
+use crate::txn::{AddPartitionsRequester, coordinator_of};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
@@ -23,7 +23,7 @@ const RETRY_MAX_MS: u64 = 100;
 impl Broker {
     /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
     /// connection.
-    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredRequest) {
+    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest) {
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
             return queued.push_back(deferred);
         }
@@ -38,18 +38,18 @@ impl Broker {
         };
         match verification {
             Some(verification) => self.start_verification(cx, deferred, verification),
-            None => self.execute_verified(cx, deferred, &VerificationResults::default()),
+            None => self.execute_verified(cx, deferred, &TxnVerificationResults::default()),
         }
     }
 
     fn execute_verified(
         &mut self,
         cx: &mut Ctx,
-        DeferredRequest { caller, request }: DeferredRequest,
-        verified: &VerificationResults,
+        DeferredTxnRequest { caller, request }: DeferredTxnRequest,
+        verified: &TxnVerificationResults,
     ) {
         match request {
-            TransactionalRequest::Produce(request) => produce::write_verified(self, cx, &caller, request, verified),
+            TransactionalRequest::Produce(request) => produce::append_verified(self, cx, &caller, request, verified),
             TransactionalRequest::TxnOffsetCommit(request) => {
                 txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
             }
@@ -57,13 +57,13 @@ impl Broker {
     }
 
     /// Sends a verification request. The client's request is handled after the response.
-    fn start_verification(&mut self, cx: &mut Ctx, deferred: DeferredRequest, verification: VerificationRequest) {
+    fn start_verification(&mut self, cx: &mut Ctx, deferred: DeferredTxnRequest, verification: TxnVerificationRequest) {
         let connection = deferred.caller.connection;
         self.verifications.last += 1;
         let number = self.verifications.last;
         self.verifications.queued.entry(connection).or_default();
         let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
-        self.verifications.pending.insert(number, PendingVerification { deferred, verification, retry_until });
+        self.verifications.pending.insert(number, PendingTxnVerification { deferred, verification, retry_until });
         self.send_verification(cx, number);
     }
 
@@ -83,7 +83,7 @@ impl Broker {
                 self.on_verified(cx, number, Some(results));
             }
             Some(coordinator) if coordinator == self.config.broker => {
-                self.add_partitions(cx, AddRequester::Local(number), request);
+                self.add_partitions(cx, AddPartitionsRequester::Local(number), request);
             }
             Some(coordinator) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
@@ -115,7 +115,7 @@ impl Broker {
             self.verifications.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }
-        let PendingVerification { deferred, verification, .. } =
+        let PendingTxnVerification { deferred, verification, .. } =
             self.verifications.pending.remove(&number).expect("just seen");
         let results = results.unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
         let refused = verification.refused.into_iter().map(|(name, id, error)| {
@@ -123,7 +123,7 @@ impl Broker {
             let topic = resolve_topic(&self.image, &name, id.topic.0).unwrap_or(id.topic);
             (PartitionId::new(topic, id.partition), Err(error))
         });
-        let mut verified: VerificationResults = refused.collect();
+        let mut verified: TxnVerificationResults = refused.collect();
         for ((_, id, guard), result) in verification.partitions.into_iter().zip(results) {
             verified.insert(id, if result.is_none() { Ok(guard) } else { Err(result) });
         }

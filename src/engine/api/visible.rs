@@ -45,7 +45,7 @@ pub fn resolve_offsets_topic<'a>(
 }
 
 /// The brokers that clients can see.
-pub fn brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
+pub fn visible_brokers(image: &MetadataImage) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
     image.brokers.iter().filter(|(_, broker)| !broker.fenced).map(|(id, broker)| (*id, broker))
 }
 
@@ -55,7 +55,7 @@ pub fn is_visible(image: &MetadataImage, broker: BrokerId) -> bool {
 }
 
 /// The leader, if clients can reach it.
-pub fn leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
+pub fn visible_leader(image: &MetadataImage, partition: &PartitionState) -> Result<BrokerId, ErrorCode> {
     partition.leader.filter(|leader| is_visible(image, *leader)).ok_or(ErrorCode::LeaderNotAvailable)
 }
 

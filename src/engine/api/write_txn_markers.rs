@@ -2,13 +2,13 @@
 //! administrators who end a hanging transaction that no coordinator knows (KIP-664). The markers of both
 //! are written here; `txn/markers.rs` has the requests in progress and the invariant.
 
-use crate::api::{BrokerApi, RequestContext};
+use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
 use crate::replica::resolve_topic;
 use crate::rpc::Rpc;
-use crate::txn::markers::{MarkerId, MarkerRequester, MarkerWrite};
+use crate::txn::markers::{PendingMarkerWrite, TxnMarkerId, TxnMarkerRequester};
 use indexmap::IndexMap;
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use kafka_protocol::messages::{
@@ -23,7 +23,7 @@ use kafkarium_protocol::newer_versions::MARKER_VERSION;
 use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
 use std::sync::Arc;
 
-impl BrokerApi for WriteTxnMarkersRequest {
+impl BrokerHandler for WriteTxnMarkersRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, request: Self) {
         let topic = |topic: &WritableTxnMarkerTopic| {
             let name: Arc<str> = Arc::from(topic.name.as_str());
@@ -39,22 +39,24 @@ impl BrokerApi for WriteTxnMarkersRequest {
             partitions: marker.topics.iter().flat_map(topic).collect(),
         };
         let markers = request.markers.iter().map(marker).collect();
-        broker.write_markers(cx, MarkerRequester::Client(token), markers);
+        broker.write_markers(cx, TxnMarkerRequester::Client(token), markers);
     }
 }
 
 impl Broker {
     /// Writes markers. The request is answered when each has its result.
-    pub(crate) fn write_markers(&mut self, cx: &mut Ctx, requester: MarkerRequester, markers: Vec<TxnMarker>) {
+    pub(crate) fn write_markers(&mut self, cx: &mut Ctx, requester: TxnMarkerRequester, markers: Vec<TxnMarker>) {
         self.marker_writes.last += 1;
         let write = self.marker_writes.last;
         let results: Vec<Vec<ErrorCode>> =
             markers.iter().map(|marker| vec![ErrorCode::None; marker.partitions.len()]).collect();
         let left = results.iter().map(Vec::len).sum();
-        self.marker_writes.writes.insert(write, MarkerWrite { requester, markers: markers.clone(), results, left });
+        self.marker_writes
+            .writes
+            .insert(write, PendingMarkerWrite { requester, markers: markers.clone(), results, left });
         for (at, marker) in markers.iter().enumerate() {
             for (index, (topic, number)) in marker.partitions.iter().enumerate() {
-                let marker_id = MarkerId { write, marker: at, partition: index };
+                let marker_id = TxnMarkerId { write, marker: at, partition: index };
                 if let Err(error) = self.write_marker(cx, topic, *number, marker, marker_id) {
                     self.on_marker_result(cx, marker_id, error);
                 }
@@ -71,7 +73,7 @@ impl Broker {
         topic: &str,
         number: i32,
         marker: &TxnMarker,
-        marker_id: MarkerId,
+        marker_id: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         let name = TopicName(StrBytes::from_string(topic.to_owned()));
         let id = PartitionId::new(resolve_topic(&self.image, &name, uuid::Uuid::nil())?, number);
@@ -82,7 +84,7 @@ impl Broker {
     }
 
     /// Stores the result of a marker.
-    pub(crate) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: MarkerId, error: ErrorCode) {
+    pub(crate) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: TxnMarkerId, error: ErrorCode) {
         let Some(write) = self.marker_writes.writes.get_mut(&marker_id.write) else { return };
         write.results[marker_id.marker][marker_id.partition] = error;
         write.left -= 1;
@@ -94,15 +96,15 @@ impl Broker {
     fn finish_marker_write(&mut self, cx: &mut Ctx, write: u64) {
         let Some(done) = self.marker_writes.writes.remove(&write) else { return };
         match done.requester {
-            MarkerRequester::Client(token) => {
+            TxnMarkerRequester::Client(token) => {
                 let response = to_wire_response(&done.markers, &done.results);
                 cx.respond(token, Response::WriteTxnMarkers(response));
             }
-            MarkerRequester::Peer(broker, correlation_id) => {
+            TxnMarkerRequester::Peer(broker, correlation_id) => {
                 let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse { results: done.results });
                 Rpc::respond(cx, broker, correlation_id, response);
             }
-            MarkerRequester::Local(number) => {
+            TxnMarkerRequester::Local(number) => {
                 self.with_txns(cx, |txns, cx, context| {
                     txns.on_marker_results(cx, context, number, Some(&done.results))
                 });

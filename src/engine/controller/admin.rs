@@ -2,7 +2,7 @@
 //! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
 
 use crate::access::login::ANONYMOUS;
-use crate::api::{AdminApi, ControllerApi};
+use crate::api::{AdminErrorResponse, ControllerHandler};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
@@ -13,7 +13,7 @@ use kafkarium_protocol::peer::ForwardRequest;
 
 /// The sender of a request, and the version.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Requester<'a> {
+pub(crate) struct AdminRequester<'a> {
     /// The version of request and response.
     pub version: i16,
     pub principal: &'a str,
@@ -22,11 +22,11 @@ pub(crate) struct Requester<'a> {
     pub client_id: &'a str,
 }
 
-impl Requester<'_> {
+impl AdminRequester<'_> {
     /// The sender of a forwarded request.
-    pub fn from_forward(forward: &ForwardRequest) -> Requester<'_> {
+    pub fn from_forward(forward: &ForwardRequest) -> AdminRequester<'_> {
         let principal = forward.principal.as_deref();
-        Requester {
+        AdminRequester {
             version: forward.header.version,
             principal: principal.unwrap_or(ANONYMOUS),
             user: principal.map_or("", |principal| principal.split_once(':').map_or(principal, |(_, name)| name)),
@@ -39,13 +39,13 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     Some(StrBytes::from_static_str(error.name()))
 }
 
-impl ControllerApi for m::CreateTopicsRequest {
+impl ControllerHandler for m::CreateTopicsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::CreateTopics(topics::create_topics(context, self))
     }
 }
 
-impl AdminApi for m::CreateTopicsRequest {
+impl AdminErrorResponse for m::CreateTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::create_topics_request::CreatableTopic| {
             m::create_topics_response::CreatableTopicResult::default()
@@ -58,13 +58,13 @@ impl AdminApi for m::CreateTopicsRequest {
     }
 }
 
-impl ControllerApi for m::DeleteTopicsRequest {
+impl ControllerHandler for m::DeleteTopicsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::DeleteTopics(topics::delete_topics(context, self))
     }
 }
 
-impl AdminApi for m::DeleteTopicsRequest {
+impl AdminErrorResponse for m::DeleteTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
         let by_name = self.topic_names.iter().map(|name| result.clone().with_name(Some(name.clone())));
@@ -76,13 +76,13 @@ impl AdminApi for m::DeleteTopicsRequest {
     }
 }
 
-impl ControllerApi for m::CreatePartitionsRequest {
+impl ControllerHandler for m::CreatePartitionsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::CreatePartitions(topics::create_partitions(context, self))
     }
 }
 
-impl AdminApi for m::CreatePartitionsRequest {
+impl AdminErrorResponse for m::CreatePartitionsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |topic: &m::create_partitions_request::CreatePartitionsTopic| {
             m::create_partitions_response::CreatePartitionsTopicResult::default()
@@ -95,13 +95,13 @@ impl AdminApi for m::CreatePartitionsRequest {
     }
 }
 
-impl ControllerApi for m::AlterConfigsRequest {
+impl ControllerHandler for m::AlterConfigsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
 }
 
-impl AdminApi for m::AlterConfigsRequest {
+impl AdminErrorResponse for m::AlterConfigsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::alter_configs_request::AlterConfigsResource| {
             m::alter_configs_response::AlterConfigsResourceResponse::default()
@@ -115,13 +115,13 @@ impl AdminApi for m::AlterConfigsRequest {
     }
 }
 
-impl ControllerApi for m::IncrementalAlterConfigsRequest {
+impl ControllerHandler for m::IncrementalAlterConfigsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
 }
 
-impl AdminApi for m::IncrementalAlterConfigsRequest {
+impl AdminErrorResponse for m::IncrementalAlterConfigsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::incremental_alter_configs_request::AlterConfigsResource| {
             m::incremental_alter_configs_response::AlterConfigsResourceResponse::default()
@@ -135,13 +135,13 @@ impl AdminApi for m::IncrementalAlterConfigsRequest {
     }
 }
 
-impl ControllerApi for m::ElectLeadersRequest {
+impl ControllerHandler for m::ElectLeadersRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
 }
 
-impl AdminApi for m::ElectLeadersRequest {
+impl AdminErrorResponse for m::ElectLeadersRequest {
     /// Version 0 has no top-level error, only one per partition (`ElectLeadersRequest.getErrorResponse`).
     fn error_response(&self, version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::elect_leaders_request::TopicPartitions| {
@@ -162,10 +162,10 @@ impl AdminApi for m::ElectLeadersRequest {
     }
 }
 
-/// The refusal of an API with one top-level error.
+/// The error response of an API with one top-level error.
 macro_rules! impl_top_level_error {
     ($($request:ident => $name:ident, $response:ident;)*) => {
-        $(impl AdminApi for m::$request {
+        $(impl AdminErrorResponse for m::$request {
             fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
                 let response = m::$response::default().with_error_code(error.code());
                 Response::$name(response.with_error_message(error_message(error)))
@@ -183,25 +183,25 @@ impl_top_level_error! {
     RemoveRaftVoterRequest => RemoveRaftVoter, RemoveRaftVoterResponse;
 }
 
-impl ControllerApi for m::AlterPartitionReassignmentsRequest {
+impl ControllerHandler for m::AlterPartitionReassignmentsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
-impl ControllerApi for m::ListPartitionReassignmentsRequest {
+impl ControllerHandler for m::ListPartitionReassignmentsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
-impl ControllerApi for m::UnregisterBrokerRequest {
+impl ControllerHandler for m::UnregisterBrokerRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::UnregisterBroker(brokers::unregister(context.sessions, context.draft, self))
     }
 }
 
-impl ControllerApi for m::UpdateFeaturesRequest {
+impl ControllerHandler for m::UpdateFeaturesRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }

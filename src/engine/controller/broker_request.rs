@@ -9,7 +9,7 @@ use kafkarium_protocol::peer::{
 
 /// One of the requests among brokers that only the active controller decides.
 #[derive(Debug, Clone, PartialEq)]
-pub enum BrokerRequest {
+pub enum ControllerRequest {
     /// A broker has started.
     Register(RegisterBrokerRequest),
     /// It is alive.
@@ -20,36 +20,36 @@ pub enum BrokerRequest {
     AllocateProducerIds(AllocateProducerIdsRequest),
 }
 
-impl BrokerRequest {
+impl ControllerRequest {
     /// The response with only this error.
     pub fn error_response(&self, error: ErrorCode) -> PeerResponse {
         match self {
-            BrokerRequest::Register(_) => {
+            ControllerRequest::Register(_) => {
                 PeerResponse::RegisterBroker(RegisterBrokerResponse { error, broker_epoch: -1 })
             }
-            BrokerRequest::Heartbeat(_) => PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
+            ControllerRequest::Heartbeat(_) => PeerResponse::BrokerHeartbeat(BrokerHeartbeatResponse {
                 error,
                 is_caught_up: false,
                 is_fenced: true,
                 should_shut_down: false,
             }),
-            BrokerRequest::AlterPartition(_) => {
+            ControllerRequest::AlterPartition(_) => {
                 PeerResponse::AlterPartition(AlterPartitionResponse { error, partitions: Vec::new() })
             }
-            BrokerRequest::AllocateProducerIds(_) => {
+            ControllerRequest::AllocateProducerIds(_) => {
                 PeerResponse::AllocateProducerIds(AllocateProducerIdsResponse { error, first: -1, length: 0 })
             }
         }
     }
 }
 
-impl From<BrokerRequest> for PeerRequest {
-    fn from(request: BrokerRequest) -> PeerRequest {
+impl From<ControllerRequest> for PeerRequest {
+    fn from(request: ControllerRequest) -> PeerRequest {
         match request {
-            BrokerRequest::Register(request) => PeerRequest::RegisterBroker(request),
-            BrokerRequest::Heartbeat(request) => PeerRequest::BrokerHeartbeat(request),
-            BrokerRequest::AlterPartition(request) => PeerRequest::AlterPartition(request),
-            BrokerRequest::AllocateProducerIds(request) => PeerRequest::AllocateProducerIds(request),
+            ControllerRequest::Register(request) => PeerRequest::RegisterBroker(request),
+            ControllerRequest::Heartbeat(request) => PeerRequest::BrokerHeartbeat(request),
+            ControllerRequest::AlterPartition(request) => PeerRequest::AlterPartition(request),
+            ControllerRequest::AllocateProducerIds(request) => PeerRequest::AllocateProducerIds(request),
         }
     }
 }

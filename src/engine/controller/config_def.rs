@@ -29,7 +29,7 @@ pub enum ConfigScope {
 
 /// Whether a value may change while brokers run (KIP-226).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum UpdateMode {
+pub enum ConfigUpdateMode {
     /// Only at a broker's start.
     ReadOnly,
     /// For one broker or for all.
@@ -87,7 +87,7 @@ pub struct ConfigDef {
     /// What it belongs to.
     pub scope: ConfigScope,
     /// Whether it may change while brokers run.
-    pub update: UpdateMode,
+    pub update: ConfigUpdateMode,
     /// Which values are allowed.
     pub validator: ConfigValidator,
     /// For topics and groups: the configurations that they fall back on. The first that is set applies.

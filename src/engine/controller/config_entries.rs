@@ -5,15 +5,15 @@
 
 use crate::api::describe_log_dirs::log_dir_path;
 use crate::config::ClusterConfig;
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, UpdateMode};
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode};
 use crate::controller::config_ignored::IGNORED_CONFIGS;
 use crate::controller::config_table::{self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS};
-use crate::controller::configs::{ConfigSource, ConfigValue, resolve_layers};
+use crate::controller::configs::{ConfigLayerValue, ConfigSource, resolve_layers};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::secrets;
 use crate::telemetry::subscriptions;
-use kafkarium_protocol::ids::{BrokerId, LogDir};
+use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 use std::collections::BTreeMap;
 
 /// One configuration in a response.
@@ -35,17 +35,17 @@ pub struct ConfigEntry {
 }
 
 impl ConfigEntry {
-    fn new(def: &'static ConfigDef, is_read_only: bool, found: &[ConfigValue]) -> ConfigEntry {
-        let is_own = |one: &&ConfigValue| one.source == ConfigSource::Topic;
-        let rest = found.iter().skip_while(|one| is_own(one) || is_omitted_synonym(def, one));
-        let synonyms = found.iter().take_while(is_own).chain(rest);
-        let effective = found.first();
+    fn new(def: &'static ConfigDef, is_read_only: bool, values: &[ConfigLayerValue]) -> ConfigEntry {
+        let is_own = |one: &&ConfigLayerValue| one.source == ConfigSource::Topic;
+        let rest = values.iter().skip_while(|one| is_own(one) || is_omitted_synonym(def, one));
+        let synonyms = values.iter().take_while(is_own).chain(rest);
+        let effective = values.first();
         let is_sensitive = def.kind == ConfigType::Password;
         let redact = |value: Option<String>| value.filter(|_| !is_sensitive);
         ConfigEntry {
             name: def.name.to_owned(),
-            value: redact(effective.and_then(ConfigValue::scaled_value)),
-            source: effective.map_or(ConfigSource::Default, |found| found.source),
+            value: redact(effective.and_then(ConfigLayerValue::scaled_value)),
+            source: effective.map_or(ConfigSource::Default, |values| values.source),
             is_read_only,
             is_sensitive,
             synonyms: synonyms.map(|one| (one.name.to_owned(), redact(one.value.clone()), one.source)).collect(),
@@ -54,7 +54,7 @@ impl ConfigEntry {
     }
 
     /// A dynamic configuration of one broker, or of all.
-    fn custom(name: &str, value: &str, source: ConfigSource) -> ConfigEntry {
+    fn from_dynamic(name: &str, value: &str, source: ConfigSource) -> ConfigEntry {
         let is_sensitive = secrets::is_secret(name);
         let value = (!is_sensitive).then(|| value.to_owned());
         let synonyms = vec![(name.to_owned(), value.clone(), source)];
@@ -64,10 +64,10 @@ impl ConfigEntry {
 
 /// Whether Kafka omits a default from the synonyms: it lists only that of the first synonym (for `retention.ms`, not that of `log.retention.hours`;
 /// `ConfigHelper.configSynonyms`).
-fn is_omitted_synonym(def: &ConfigDef, found: &ConfigValue) -> bool {
+fn is_omitted_synonym(def: &ConfigDef, value: &ConfigLayerValue) -> bool {
     let first = def.synonyms.first().map(|synonym| synonym.name);
     let may_be = matches!(def.scope, ConfigScope::Topic | ConfigScope::ClientMetrics);
-    may_be && found.source == ConfigSource::Default && first != Some(found.name)
+    may_be && value.source == ConfigSource::Default && first != Some(value.name)
 }
 
 /// A topic's configurations on a broker; `own` are those set for the topic.
@@ -99,8 +99,8 @@ pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEn
     let entry = |def: &'static ConfigDef| {
         let is_own = image.config(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
         let source = if is_own { ConfigSource::ClientMetrics } else { ConfigSource::Default };
-        let value = Some(subscriptions::value(image, name, def.name));
-        ConfigEntry::new(def, false, &[ConfigValue { name: def.name, value, source, factor: 1 }])
+        let value = Some(subscriptions::config_value(image, name, def.name));
+        ConfigEntry::new(def, false, &[ConfigLayerValue { name: def.name, value, source, factor: 1 }])
     };
     CLIENT_METRICS_CONFIGS.iter().map(entry).collect()
 }
@@ -113,9 +113,9 @@ pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: Br
         let mut found = resolve_layers(&image.configs, cluster, Some(broker), None, def);
         if let Some(value) = assigned.get(def.name) {
             let value = Some(value.clone());
-            found.insert(0, ConfigValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
+            found.insert(0, ConfigLayerValue { name: def.name, value, source: ConfigSource::Static, factor: 1 });
         }
-        entries.push(ConfigEntry::new(def, def.update == UpdateMode::ReadOnly, &found));
+        entries.push(ConfigEntry::new(def, def.update == ConfigUpdateMode::ReadOnly, &found));
     }
     for (resource, source) in
         [(ConfigResource::Broker(broker), ConfigSource::Broker), (ConfigResource::Cluster, ConfigSource::Cluster)]
@@ -123,7 +123,7 @@ pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: Br
         for (name, value) in image.configs.get(&resource).into_iter().flatten() {
             let is_listed = entries.iter().any(|entry| entry.name == *name);
             if !is_listed {
-                entries.push(ConfigEntry::custom(name, value, source));
+                entries.push(ConfigEntry::from_dynamic(name, value, source));
             }
         }
     }
@@ -135,13 +135,13 @@ pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     let set = image.configs.get(&ConfigResource::Cluster).into_iter().flatten();
     set.map(|(name, value)| ConfigEntry {
         def: config_table::find(ConfigScope::Broker, name),
-        ..ConfigEntry::custom(name, value, ConfigSource::Cluster)
+        ..ConfigEntry::from_dynamic(name, value, ConfigSource::Cluster)
     })
     .collect()
 }
 
 fn assigned_values(image: &MetadataImage, config: &ClusterConfig, broker: BrokerId) -> BTreeMap<&'static str, String> {
-    let log_dirs = LogDir::all(config.log_dirs).map(|dir| log_dir_path(broker, dir));
+    let log_dirs = LogDirNumber::all(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.

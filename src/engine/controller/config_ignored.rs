@@ -4,16 +4,16 @@
 //! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. They cannot be set at a broker's start
 //! ([`super::statics::StaticConfigError::NoEffect`]). As in Kafka, those that can change while brokers run are kept and returned.
 
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigValidator, UpdateMode};
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Password, Short, String as Text};
-use UpdateMode::{ClusterWide, PerBroker, ReadOnly};
+use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
 
 /// The description of each.
 const DOC: &str = "One of Kafka's; without effect here.";
 /// The description of those that belong to `listeners`.
 const LISTENER_DOC: &str = "Of the listeners: set at start, together with them.";
 
-const fn no_default(name: &'static str, kind: ConfigType, update: UpdateMode) -> ConfigDef {
+const fn no_default(name: &'static str, kind: ConfigType, update: ConfigUpdateMode) -> ConfigDef {
     ConfigDef {
         name,
         kind,
@@ -26,7 +26,7 @@ const fn no_default(name: &'static str, kind: ConfigType, update: UpdateMode) ->
     }
 }
 
-const fn ignored(name: &'static str, kind: ConfigType, default: &'static str, update: UpdateMode) -> ConfigDef {
+const fn ignored(name: &'static str, kind: ConfigType, default: &'static str, update: ConfigUpdateMode) -> ConfigDef {
     ConfigDef { default: Some(default), ..no_default(name, kind, update) }
 }
 

@@ -12,11 +12,13 @@
 //! Deviation: `segment.bytes` can be as small as 14 bytes, as up to Kafka 3.9 (KIP-1030 raised it to 1 MiB), so that
 //! you can watch retention.
 
-use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigSynonym, ConfigType, ConfigValidator, UpdateMode};
+use crate::controller::config_def::{
+    ConfigDef, ConfigScope, ConfigSynonym, ConfigType, ConfigUpdateMode, ConfigValidator,
+};
 use crate::controller::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
+use ConfigUpdateMode::{ClusterWide, PerBroker, ReadOnly};
 use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
-use UpdateMode::{ClusterWide, PerBroker, ReadOnly};
 
 const fn alias(name: &'static str) -> ConfigSynonym {
     ConfigSynonym { name, factor: 1 }
@@ -43,7 +45,7 @@ const fn broker(
     kind: ConfigType,
     default: &'static str,
     validator: ConfigValidator,
-    update: UpdateMode,
+    update: ConfigUpdateMode,
     doc: &'static str,
 ) -> ConfigDef {
     ConfigDef { name, kind, default: Some(default), scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
@@ -103,7 +105,7 @@ const fn no_default(
     name: &'static str,
     kind: ConfigType,
     validator: ConfigValidator,
-    update: UpdateMode,
+    update: ConfigUpdateMode,
     doc: &'static str,
 ) -> ConfigDef {
     ConfigDef { name, kind, default: None, scope: ConfigScope::Broker, update, validator, synonyms: &[], doc }
@@ -122,7 +124,7 @@ const ASSIGNORS: &[&str] = &["uniform", "range"];
 pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// The class that lets consumers read from the replica in their rack.
 pub const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-const MIGRATIONS: &[&str] = &crate::config::MigrationPolicy::NAMES;
+const MIGRATIONS: &[&str] = &crate::config::GroupMigrationPolicy::NAMES;
 
 /// The configurations of topics, by name.
 #[rustfmt::skip]

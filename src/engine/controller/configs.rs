@@ -55,7 +55,7 @@ pub enum ConfigSource {
 
 /// A value of the topic's configuration, or of a broker's that it falls back on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConfigValue {
+pub struct ConfigLayerValue {
     /// The configuration that has it.
     pub name: &'static str,
     /// The value, in that configuration's own unit; `None` for null.
@@ -66,7 +66,7 @@ pub struct ConfigValue {
     pub factor: i64,
 }
 
-impl ConfigValue {
+impl ConfigLayerValue {
     /// The value in the unit of the requested configuration.
     pub fn scaled_value(&self) -> Option<String> {
         let value = self.value.clone()?;
@@ -85,12 +85,12 @@ pub(super) fn resolve_layers(
     broker: Option<BrokerId>,
     own: Option<&str>,
     def: &'static ConfigDef,
-) -> Vec<ConfigValue> {
+) -> Vec<ConfigLayerValue> {
     let mut found = Vec::new();
     if let Some(value) = own {
         let value = Some(value.to_owned());
         let source = if def.scope == ConfigScope::Group { ConfigSource::Group } else { ConfigSource::Topic };
-        found.push(ConfigValue { name: def.name, value, source, factor: 1 });
+        found.push(ConfigLayerValue { name: def.name, value, source, factor: 1 });
     }
     let itself = [ConfigSynonym { name: def.name, factor: 1 }];
     let synonyms = if def.scope == ConfigScope::Broker { &itself[..] } else { def.synonyms };
@@ -98,7 +98,7 @@ pub(super) fn resolve_layers(
     let mut layer = |source, value_of: &dyn Fn(&str) -> Option<String>| {
         for synonym in synonyms {
             if let Some(value) = value_of(synonym.name) {
-                found.push(ConfigValue { name: synonym.name, value: Some(value), source, factor: synonym.factor });
+                found.push(ConfigLayerValue { name: synonym.name, value: Some(value), source, factor: synonym.factor });
             }
         }
     };
@@ -111,7 +111,7 @@ pub(super) fn resolve_layers(
     layer(ConfigSource::Default, &|name| config_table::find(ConfigScope::Broker, name)?.default.map(str::to_owned));
     if def.scope != ConfigScope::Broker && def.synonyms.is_empty() {
         let value = def.default.map(str::to_owned);
-        found.push(ConfigValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
+        found.push(ConfigLayerValue { name: def.name, value, source: ConfigSource::Default, factor: 1 });
     }
     found
 }
@@ -122,12 +122,12 @@ fn topic_layers(
     broker: Option<BrokerId>,
     own: Option<&BTreeMap<String, String>>,
     name: &str,
-) -> Vec<ConfigValue> {
-    let def = config_table::find(ConfigScope::Topic, name).expect("the configurations asked for are in the table");
+) -> Vec<ConfigLayerValue> {
+    let def = config_table::find(ConfigScope::Topic, name).expect("the requested configurations are in the table");
     resolve_layers(dynamic, cluster, broker, own.and_then(|own| own.get(name)).map(String::as_str), def)
 }
 
-fn topic_value(
+fn topic_config_value(
     dynamic: &DynamicConfigs,
     cluster: &ClusterConfig,
     broker: Option<BrokerId>,
@@ -136,7 +136,7 @@ fn topic_value(
 ) -> String {
     let found = topic_layers(dynamic, cluster, broker, own, name);
     // Spaces around a value do not count (`ConfigDef.parseType`).
-    found.first().and_then(ConfigValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
+    found.first().and_then(ConfigLayerValue::scaled_value).map(|value| value.trim().to_owned()).unwrap_or_default()
 }
 
 /// Whether `min.compaction.lag.ms` is at most `max.compaction.lag.ms` (`LogConfig.validateTopicLogConfigValues`).
@@ -148,12 +148,12 @@ pub(super) fn validate_compaction_lags(
     cluster: &ClusterConfig,
     own: &BTreeMap<String, String>,
 ) -> Result<(), String> {
-    let value = |name: &str| topic_value(dynamic, cluster, None, Some(own), name);
-    let [least, most] = ["min.compaction.lag.ms", "max.compaction.lag.ms"].map(|name| (name, value(name)));
+    let value = |name: &str| topic_config_value(dynamic, cluster, None, Some(own), name);
+    let [min, max] = ["min.compaction.lag.ms", "max.compaction.lag.ms"].map(|name| (name, value(name)));
     let number = |text: &str| text.parse::<i64>().ok();
-    match (number(&least.1), number(&most.1)) {
+    match (number(&min.1), number(&max.1)) {
         (Some(low), Some(high)) if low > high => {
-            Err(format!("conflict topic config setting {} ({low}) > {} ({high})", least.0, most.0))
+            Err(format!("conflict topic config setting {} ({low}) > {} ({high})", min.0, max.0))
         }
         _ => Ok(()),
     }
@@ -166,14 +166,14 @@ pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic
 
 pub(super) fn min_insync_replicas_in(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
     let own = dynamic.get(&ConfigResource::Topic(topic.to_owned()));
-    let value = topic_value(dynamic, cluster, None, own, "min.insync.replicas");
+    let value = topic_config_value(dynamic, cluster, None, own, "min.insync.replicas");
     value.parse().unwrap_or(cluster.min_insync_replicas)
 }
 
 /// `unclean.leader.election.enable` of a topic.
 pub fn allows_unclean_election(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> bool {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
-    is_true(&topic_value(&image.configs, cluster, None, own, "unclean.leader.election.enable"))
+    is_true(&topic_config_value(&image.configs, cluster, None, own, "unclean.leader.election.enable"))
 }
 
 /// A topic's configuration on brokers without a dynamic configuration of their own.
@@ -275,15 +275,15 @@ fn validate_timeouts(
 ) -> Result<(), String> {
     let own = |what: &str| values.get(&format!("{kind}.{what}")).and_then(|value| value.trim().parse::<u64>().ok());
     let (heartbeat, session) = ("heartbeat.interval.ms", "session.timeout.ms");
-    for (what, least, most) in [
+    for (what, min, max) in [
         (heartbeat, bounds.min_heartbeat_interval_ms, bounds.max_heartbeat_interval_ms),
         (session, bounds.min_session_timeout_ms, bounds.max_session_timeout_ms),
     ] {
         let Some(value) = own(what) else { continue };
-        if value < least {
+        if value < min {
             return Err(format!("{kind}.{what} must be greater than or equal to group.{kind}.min.{what}"));
         }
-        if value > most {
+        if value > max {
             return Err(format!("{kind}.{what} must be less than or equal to group.{kind}.max.{what}"));
         }
     }
@@ -300,7 +300,7 @@ fn resolve_topic_config(
     topic: &str,
 ) -> TopicConfig {
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
-    let value = |name: &str| topic_value(&image.configs, cluster, broker, own, name);
+    let value = |name: &str| topic_config_value(&image.configs, cluster, broker, own, name);
     let unsigned = |name: &str| value(name).parse::<u64>().ok();
     let is_set = |name: &str| {
         let found = topic_layers(&image.configs, cluster, broker, own, name);
@@ -362,7 +362,12 @@ fn leader_throttle(
 
 /// A broker configuration's value on a broker: dynamic, static or default; `None` for null and for names the table does
 /// not have.
-pub fn broker_value(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId, name: &str) -> Option<String> {
+pub fn broker_config_value(
+    image: &MetadataImage,
+    cluster: &ClusterConfig,
+    broker: BrokerId,
+    name: &str,
+) -> Option<String> {
     effective_value(image, cluster, Some(broker), name)
 }
 

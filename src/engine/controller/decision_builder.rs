@@ -6,7 +6,7 @@
 
 use crate::config::ClusterConfig;
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
-use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, TopicRules};
+use crate::controller::partition_change::{ElectionRules, PartitionChangeBuilder, PartitionChangeResult};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::controller::{ControllerDecision, ControllerReply, configs};
 use crate::observe::{ElectionReason, EventKind};
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The event that requires a change of many partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum SweepCause {
+pub(super) enum IsrSweepCause {
     /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
     BrokerLeft(BrokerId),
     /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
@@ -42,10 +42,10 @@ pub(super) enum SweepCause {
 
 /// A change of many partitions that is spread over several steps, with the position at which it continues.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PartitionSweep {
-    pub(super) cause: SweepCause,
+pub(super) struct LeaderAndIsrSweep {
+    pub(super) cause: IsrSweepCause,
     /// The brokers are fenced at its end.
-    pub(super) fences: bool,
+    pub(super) fences_brokers: bool,
     /// The partition to continue with.
     pub(super) resume_at: Option<PartitionId>,
 }
@@ -61,17 +61,17 @@ pub(super) struct DecisionBuilder<'a> {
     partitions: BTreeMap<PartitionId, PartitionState>,
     active: BTreeMap<BrokerId, bool>,
     /// The sweeps that earlier decisions have left.
-    pending: &'a VecDeque<PartitionSweep>,
+    pending_sweeps: &'a VecDeque<LeaderAndIsrSweep>,
     records: Vec<MetadataRecord>,
     events: Vec<EventKind>,
-    unfinished: Vec<PartitionSweep>,
+    deferred_sweeps: Vec<LeaderAndIsrSweep>,
 }
 
 impl<'a> DecisionBuilder<'a> {
     /// An empty decision. Brokers that are about to leave count as absent.
     pub fn new(
         image: &'a MetadataImage,
-        pending: &'a VecDeque<PartitionSweep>,
+        pending_sweeps: &'a VecDeque<LeaderAndIsrSweep>,
         config: &'a ClusterConfig,
         next_offset: i64,
     ) -> DecisionBuilder<'a> {
@@ -80,32 +80,36 @@ impl<'a> DecisionBuilder<'a> {
             config,
             next_offset,
             partitions: BTreeMap::new(),
-            active: pending.iter().flat_map(PartitionSweep::leaving_brokers).map(|broker| (*broker, false)).collect(),
-            pending,
+            active: pending_sweeps
+                .iter()
+                .flat_map(LeaderAndIsrSweep::leaving_brokers)
+                .map(|broker| (*broker, false))
+                .collect(),
+            pending_sweeps,
             records: Vec::new(),
             events: Vec::new(),
-            unfinished: Vec::new(),
+            deferred_sweeps: Vec::new(),
         }
     }
 
     /// Whether a broker is leaving the ISRs, and has not left all of them.
-    pub fn is_leaving(&self, broker: BrokerId) -> bool {
+    pub fn is_leaving_isrs(&self, broker: BrokerId) -> bool {
         self.sweeps_of(broker).next().is_some()
     }
 
     /// The same, for a broker that is fenced afterwards.
     pub fn is_being_fenced(&self, broker: BrokerId) -> bool {
-        self.sweeps_of(broker).any(PartitionSweep::fences)
+        self.sweeps_of(broker).any(LeaderAndIsrSweep::fences_brokers)
     }
 
-    fn sweeps_of(&self, broker: BrokerId) -> impl Iterator<Item = &PartitionSweep> {
-        let all = self.pending.iter().chain(&self.unfinished);
+    fn sweeps_of(&self, broker: BrokerId) -> impl Iterator<Item = &LeaderAndIsrSweep> {
+        let all = self.pending_sweeps.iter().chain(&self.deferred_sweeps);
         all.filter(move |sweep| sweep.leaving_brokers().contains(&broker))
     }
 
     /// Later steps decide the rest.
-    pub fn defer_sweep(&mut self, sweep: PartitionSweep) {
-        self.unfinished.push(sweep);
+    pub fn defer_sweep(&mut self, sweep: LeaderAndIsrSweep) {
+        self.deferred_sweeps.push(sweep);
     }
 
     /// The offset that the next record will get.
@@ -114,7 +118,7 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Adds a record that changes neither a partition nor which brokers are active.
-    pub fn push(&mut self, record: MetadataRecord) {
+    pub fn push_record(&mut self, record: MetadataRecord) {
         self.records.push(record);
     }
 
@@ -139,11 +143,11 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// The rules for the partitions of a topic.
-    pub fn topic_rules(&self, topic: &str) -> TopicRules {
-        TopicRules {
+    pub fn topic_rules(&self, topic: &str) -> ElectionRules {
+        ElectionRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
-            has_elr: self.image.feature(ELIGIBLE_LEADER_REPLICAS) >= 1,
+            has_elr: self.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1,
             mutant: self.config.mutant,
         }
     }
@@ -152,7 +156,7 @@ impl<'a> DecisionBuilder<'a> {
     pub fn change_partition(
         &mut self,
         id: PartitionId,
-        rules: TopicRules,
+        rules: ElectionRules,
         edit: impl FnOnce(&mut PartitionChangeBuilder),
     ) -> Option<&PartitionState> {
         let before = self.partition(id)?;
@@ -183,7 +187,7 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Combines several changes of a partition into one.
-    pub fn change_combined(&mut self, id: PartitionId, apply: impl FnOnce(&mut DecisionBuilder)) {
+    pub fn merge_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut DecisionBuilder)) {
         let Some(before) = self.partition(id).cloned() else { return };
         let (records, events) = (self.records.len(), self.events.len());
         apply(self);
@@ -214,21 +218,21 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Changes up to a portion of the partitions that `affected` selects, starting at `from`. Returns where to continue, or `None`.
-    pub fn change_next_batch(
+    pub fn change_partition_batch(
         &mut self,
         from: Option<PartitionId>,
         affected: impl Fn(&PartitionState) -> bool,
-        apply: impl Fn(&mut DecisionBuilder, PartitionId, TopicRules),
+        apply: impl Fn(&mut DecisionBuilder, PartitionId, ElectionRules),
     ) -> Option<PartitionId> {
-        self.change_up_to(self.config.partitions_per_step, from, affected, apply)
+        self.change_partitions_up_to(self.config.partitions_per_step, from, affected, apply)
     }
 
-    fn change_up_to(
+    fn change_partitions_up_to(
         &mut self,
         limit: usize,
         from: Option<PartitionId>,
         affected: impl Fn(&PartitionState) -> bool,
-        apply: impl Fn(&mut DecisionBuilder, PartitionId, TopicRules),
+        apply: impl Fn(&mut DecisionBuilder, PartitionId, ElectionRules),
     ) -> Option<PartitionId> {
         let image = self.image;
         let mut left = limit;
@@ -252,12 +256,12 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Changes every partition that `affected` selects.
-    pub fn change_all(
+    pub fn change_all_partitions(
         &mut self,
         affected: impl Fn(&PartitionState) -> bool,
         edit: impl Fn(&PartitionState, &mut PartitionChangeBuilder),
     ) {
-        let rest = self.change_up_to(usize::MAX, None, affected, |draft, id, rules| {
+        let rest = self.change_partitions_up_to(usize::MAX, None, affected, |draft, id, rules| {
             let Some(before) = draft.partition(id).cloned() else { return };
             draft.change_partition(id, rules, |change| edit(&before, change));
         });
@@ -265,10 +269,10 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// The decision, and what it leaves for later.
-    pub fn finish(self, reply: Option<ControllerReply>) -> (ControllerDecision, Vec<PartitionSweep>) {
+    pub fn finish(self, reply: Option<ControllerReply>) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
         (
             ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false },
-            self.unfinished,
+            self.deferred_sweeps,
         )
     }
 }

@@ -1,12 +1,12 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
 
-use crate::api::ControllerApi;
+use crate::api::ControllerHandler;
 use crate::config::{ClusterConfig, Timing};
-use crate::controller::admin::Requester;
+use crate::controller::admin::AdminRequester;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
-use crate::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
+use crate::controller::{Controller, ControllerDecision, ControllerEnv, ControllerReply, ControllerRequest};
 use crate::prng::Prng;
 use crate::time::Instant;
 use kafka_protocol::messages::CreateTopicsRequest;
@@ -62,8 +62,15 @@ impl ControllerHarness {
     pub fn new(brokers: usize) -> ControllerHarness {
         let config = ClusterConfig::preset(Timing::Lab, "test", brokers);
         let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
-        let mut env =
-            ControllerEnv { now, wall_ms: 0, next_offset: 0, epoch: 1, rng: &mut rng, config: &config, committed: 0 };
+        let mut env = ControllerEnv {
+            now,
+            wall_ms: 0,
+            next_offset: 0,
+            epoch: 1,
+            rng: &mut rng,
+            config: &config,
+            high_watermark: 0,
+        };
         let (controller, decision) = Controller::activate(MetadataImage::default(), &mut env);
         let last_decision = ControllerDecision::default();
         let principal = "User:app".to_owned();
@@ -85,7 +92,7 @@ impl ControllerHarness {
     pub fn with_brokers(brokers: i32) -> ControllerHarness {
         let mut harness = ControllerHarness::new(usize::try_from(brokers).expect("a positive number"));
         for id in 1..=brokers {
-            harness.start(id, -1);
+            harness.start_broker(id, -1);
         }
         harness
     }
@@ -99,7 +106,7 @@ impl ControllerHarness {
             epoch: 1,
             rng: &mut self.rng,
             config: &self.config,
-            committed: next_offset,
+            high_watermark: next_offset,
         };
         let decision = decide(&mut self.controller, &mut env);
         self.append(decision);
@@ -130,23 +137,23 @@ impl ControllerHarness {
         image
     }
 
-    pub fn broker_request(&mut self, request: &BrokerRequest) -> PeerResponse {
+    pub fn broker_request(&mut self, request: &ControllerRequest) -> PeerResponse {
         self.decide(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer().expect("a broker is answered")
     }
 
-    pub fn admin_request(&mut self, api: ApiKey, request: &dyn ControllerApi) -> Response {
+    pub fn admin_request(&mut self, api: ApiKey, request: &dyn ControllerHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
         self.admin_request_with(&header, request)
     }
 
-    pub fn admin_request_with(&mut self, header: &RequestHeader, request: &dyn ControllerApi) -> Response {
+    pub fn admin_request_with(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
-        let requester = Requester { version: header.version, principal: &principal, user, client_id };
+        let requester = AdminRequester { version: header.version, principal: &principal, user, client_id };
         self.decide(|controller, env| controller.handle_admin_request(env, requester, request));
         match self.last_decision.reply.clone() {
             Some(ControllerReply::Client(response)) => response,
@@ -197,7 +204,7 @@ impl ControllerHarness {
             is_controller: true,
             damage,
         };
-        match self.broker_request(&BrokerRequest::Register(request)) {
+        match self.broker_request(&ControllerRequest::Register(request)) {
             PeerResponse::RegisterBroker(response) => response,
             other => panic!("a registration is answered, not {other:?}"),
         }
@@ -207,7 +214,7 @@ impl ControllerHarness {
         self.register_as(id, directory(id), previous_broker_epoch)
     }
 
-    pub fn epoch_of(&self, id: i32) -> i64 {
+    pub fn broker_epoch_of(&self, id: i32) -> i64 {
         self.image().brokers.get(&BrokerId(id)).map_or(-1, |broker| broker.broker_epoch)
     }
 
@@ -236,13 +243,13 @@ impl ControllerHarness {
     ) -> BrokerHeartbeatResponse {
         let request = BrokerHeartbeatRequest {
             broker: BrokerId(id),
-            broker_epoch: self.epoch_of(id),
+            broker_epoch: self.broker_epoch_of(id),
             current_metadata_offset: applied,
             want_fence,
             want_shut_down,
             damaged,
         };
-        match self.broker_request(&BrokerRequest::Heartbeat(request)) {
+        match self.broker_request(&ControllerRequest::Heartbeat(request)) {
             PeerResponse::BrokerHeartbeat(response) => response,
             other => panic!("a heartbeat is answered, not {other:?}"),
         }
@@ -260,12 +267,12 @@ impl ControllerHarness {
     }
 
     /// Recreates topics from a broker's logs.
-    pub fn restore(&mut self, broker: i32, found: &[OrphanLog]) {
-        self.decide(|controller, env| controller.restore_topics(env, BrokerId(broker), found));
+    pub fn restore_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
+        self.decide(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
     }
 
     /// A broker registers and is unfenced.
-    pub fn start(&mut self, id: i32, previous_broker_epoch: i64) {
+    pub fn start_broker(&mut self, id: i32, previous_broker_epoch: i64) {
         assert_eq!(self.register(id, previous_broker_epoch).error, ErrorCode::None);
         assert!(!self.healthy_heartbeat(id).is_fenced);
     }
@@ -305,28 +312,28 @@ impl ControllerHarness {
         PartitionId::new(self.image().topic_ids[name], 0)
     }
 
-    pub fn state(&self, partition: PartitionId) -> &PartitionState {
+    pub fn partition_state(&self, partition: PartitionId) -> &PartitionState {
         self.image().partition(partition).expect("the partition is there")
     }
 
     /// The leader requests this ISR, with the right epochs.
     pub fn request_isr(&mut self, partition: PartitionId, isr: &[i32]) -> AlterPartitionResult {
-        let state = self.state(partition).clone();
-        let leader = state.leader.expect("somebody leads");
+        let state = self.partition_state(partition).clone();
+        let leader = state.leader.expect("there is a leader");
         let item = AlterPartitionItem {
             partition,
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
-            new_isr: isr.iter().map(|id| (BrokerId(*id), self.epoch_of(*id))).collect(),
+            new_isr: isr.iter().map(|id| (BrokerId(*id), self.broker_epoch_of(*id))).collect(),
             is_recovering: false,
         };
         self.alter_partition(leader.0, item)
     }
 
     pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
-        let broker_epoch = self.epoch_of(from);
+        let broker_epoch = self.broker_epoch_of(from);
         let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
-        match self.broker_request(&BrokerRequest::AlterPartition(request)) {
+        match self.broker_request(&ControllerRequest::AlterPartition(request)) {
             PeerResponse::AlterPartition(mut response) if response.error.is_none() => response.partitions.remove(0),
             other => panic!("AlterPartition is answered, not {other:?}"),
         }

@@ -8,7 +8,7 @@
 //! It does not validate: the controller that wrote a record has decided that the change is allowed. A record that
 //! cannot be applied is a broken invariant, and panics.
 
-use crate::access::image::AccessImage;
+use crate::access::image::SecurityImage;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use crate::quota::image::QuotaImage;
 use bytes::Bytes;
@@ -43,8 +43,8 @@ pub struct MetadataImage {
     /// The next free producer id.
     pub next_producer_id: i64,
     /// ACLs, passwords and delegation tokens.
-    #[serde(default, skip_serializing_if = "AccessImage::is_unused")]
-    pub access: Arc<AccessImage>,
+    #[serde(default, skip_serializing_if = "SecurityImage::is_unused")]
+    pub access: Arc<SecurityImage>,
     /// Quotas of clients.
     #[serde(default, skip_serializing_if = "QuotaImage::is_unused")]
     pub quotas: Arc<QuotaImage>,
@@ -100,7 +100,7 @@ impl MetadataImage {
     }
 
     /// The finalized level of a feature; 0 if it is off.
-    pub fn feature(&self, name: &str) -> i16 {
+    pub fn feature_level(&self, name: &str) -> i16 {
         self.features.get(name).copied().unwrap_or(0)
     }
 
@@ -111,7 +111,7 @@ impl MetadataImage {
         })
     }
 
-    /// Applies the record at an offset, and notes the changes in `delta`.
+    /// Applies the record at an offset, and records the changes in `delta`.
     ///
     /// # Panics
     /// If records are applied out of order, or a record contradicts the image: the log's order makes both impossible.
@@ -267,7 +267,7 @@ impl MetadataImage {
     ///
     /// # Errors
     /// If the bytes are no image that this release knows.
-    pub fn from_bytes(bytes: &[u8]) -> Result<MetadataImage, ImageError> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<MetadataImage, SnapshotDecodeError> {
         Ok(serde_json::from_slice(bytes)?)
     }
 
@@ -305,7 +305,7 @@ impl MetadataImage {
 /// A snapshot that cannot be read: of a newer release, or damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("unreadable metadata snapshot: {0}")]
-pub struct ImageError(#[from] serde_json::Error);
+pub struct SnapshotDecodeError(#[from] serde_json::Error);
 
 /// The keys whose values are not the same in both maps.
 fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &BTreeMap<K, V>, b: &BTreeMap<K, V>) -> BTreeSet<K> {

@@ -2,56 +2,56 @@
 //! removes the broker from ISRs and elects other leaders, or lets it lead partitions without a leader.
 //!
 //! This can concern thousands of partitions, and heartbeats must not wait. So each step changes a part of them, and the
-//! rest is a [`PartitionSweep`].
+//! rest is a [`LeaderAndIsrSweep`].
 //!
-//! Invariants: after a sweep with any cause except [`SweepCause::BrokerUnfenced`] and [`SweepCause::Leaderless`] the brokers lead
+//! Invariants: after a sweep with any cause except [`IsrSweepCause::BrokerUnfenced`] and [`IsrSweepCause::Leaderless`] the brokers lead
 //! nothing and are in no ISR (without ELR they stay in an ISR that would be empty). A broker is fenced when it has left
 //! the last ISR, and counts as absent from the start. The next controller repeats an unfinished sweep, with the same
-//! cause or as [`SweepCause::Leaderless`].
+//! cause or as [`IsrSweepCause::Leaderless`].
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
-use crate::controller::partition_change::{ElectionKind, TopicRules};
+use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::partition_change::{ElectionRules, LeaderElectionType};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
-impl PartitionSweep {
+impl LeaderAndIsrSweep {
     /// A sweep from the first partition on.
-    pub fn new(cause: SweepCause) -> PartitionSweep {
-        PartitionSweep { cause, fences: false, resume_at: None }
+    pub fn new(cause: IsrSweepCause) -> LeaderAndIsrSweep {
+        LeaderAndIsrSweep { cause, fences_brokers: false, resume_at: None }
     }
 
     /// The same, for brokers that are fenced at its end.
-    pub fn with_fencing(cause: SweepCause) -> PartitionSweep {
-        PartitionSweep { fences: true, ..PartitionSweep::new(cause) }
+    pub fn with_fencing(cause: IsrSweepCause) -> LeaderAndIsrSweep {
+        LeaderAndIsrSweep { fences_brokers: true, ..LeaderAndIsrSweep::new(cause) }
     }
 
     pub fn brokers(&self) -> &[BrokerId] {
         match &self.cause {
-            SweepCause::BrokerLeft(broker)
-            | SweepCause::UncleanRestart { broker, .. }
-            | SweepCause::BrokerUnfenced(broker) => std::slice::from_ref(broker),
-            SweepCause::SessionsExpired { brokers, .. } => brokers,
-            SweepCause::Leaderless | SweepCause::UncleanElection => &[],
+            IsrSweepCause::BrokerLeft(broker)
+            | IsrSweepCause::UncleanRestart { broker, .. }
+            | IsrSweepCause::BrokerUnfenced(broker) => std::slice::from_ref(broker),
+            IsrSweepCause::SessionsExpired { brokers, .. } => brokers,
+            IsrSweepCause::Leaderless | IsrSweepCause::UncleanElection => &[],
         }
     }
 
     /// Whether its brokers are fenced at its end.
-    pub fn fences(&self) -> bool {
-        self.fences
+    pub fn fences_brokers(&self) -> bool {
+        self.fences_brokers
     }
 
     /// The brokers that count as absent until it is complete.
     pub fn leaving_brokers(&self) -> &[BrokerId] {
-        if matches!(self.cause, SweepCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
+        if matches!(self.cause, IsrSweepCause::BrokerUnfenced(_)) { &[] } else { self.brokers() }
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
     pub fn run(mut self, draft: &mut DecisionBuilder) -> bool {
         let is_done = self.advance(draft);
-        if self.fences && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
+        if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
             self.brokers().iter().for_each(|broker| record_fencing(draft, *broker));
         }
         if !is_done {
@@ -64,14 +64,14 @@ impl PartitionSweep {
     pub fn run_before_registration(mut self, draft: &mut DecisionBuilder, is_unfenced: bool) -> bool {
         let is_done = self.advance(draft);
         if !is_done {
-            self.fences = is_unfenced;
+            self.fences_brokers = is_unfenced;
             draft.defer_sweep(self);
         }
         is_done
     }
 
     fn advance(&mut self, draft: &mut DecisionBuilder) -> bool {
-        let is_unfenced = matches!(self.cause, SweepCause::BrokerUnfenced(_));
+        let is_unfenced = matches!(self.cause, IsrSweepCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
         for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
             draft.set_active(*broker, is_unfenced);
@@ -82,35 +82,35 @@ impl PartitionSweep {
 
     fn change_partitions(&self, draft: &mut DecisionBuilder) -> Option<PartitionId> {
         match &self.cause {
-            SweepCause::BrokerLeft(broker) => draft.change_next_batch(
+            IsrSweepCause::BrokerLeft(broker) => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.isr.contains(broker),
                 |draft, id, rules| {
                     draft.change_partition(id, rules, |change| change.isr.retain(|member| member != broker));
                 },
             ),
-            SweepCause::SessionsExpired { brokers, unclean } => draft.change_next_batch(
+            IsrSweepCause::SessionsExpired { brokers, unclean } => draft.change_partition_batch(
                 self.resume_at,
                 |partition| brokers.iter().any(|broker| partition.isr.contains(broker)),
                 |draft, id, rules| remove_expired_from_isr(draft, id, rules, brokers, unclean),
             ),
-            SweepCause::UncleanRestart { broker, is_wiped } => {
+            IsrSweepCause::UncleanRestart { broker, is_wiped } => {
                 remove_unclean_replica(draft, self.resume_at, *broker, *is_wiped)
             }
-            SweepCause::BrokerUnfenced(broker) => draft.change_next_batch(
+            IsrSweepCause::BrokerUnfenced(broker) => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none() && partition.replicas.contains(broker),
                 |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
             ),
-            SweepCause::Leaderless => draft.change_next_batch(
+            IsrSweepCause::Leaderless => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| {
-                    _ = draft.change_partition(id, rules, |change| change.election = ElectionKind::InSync)
+                    _ = draft.change_partition(id, rules, |change| change.election = LeaderElectionType::InSync)
                 },
             ),
             // A change starts with the election that the topic's rules allow.
-            SweepCause::UncleanElection => draft.change_next_batch(
+            IsrSweepCause::UncleanElection => draft.change_partition_batch(
                 self.resume_at,
                 |partition| partition.leader.is_none(),
                 |draft, id, rules| _ = draft.change_partition(id, rules, |_| ()),
@@ -123,11 +123,11 @@ impl PartitionSweep {
 fn remove_expired_from_isr(
     draft: &mut DecisionBuilder,
     id: PartitionId,
-    rules: TopicRules,
+    rules: ElectionRules,
     expired: &[BrokerId],
     unclean: &[BrokerId],
 ) {
-    draft.change_combined(id, |draft| {
+    draft.merge_changes(id, |draft| {
         let expired = draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
         for (position, broker) in expired.iter().enumerate() {
             for (other, expired) in expired.iter().enumerate() {
@@ -169,7 +169,7 @@ fn remove_unclean_replica(
             || (partition.elr.contains(&broker) && !keeps_elr)
             || (is_wiped && partition.last_known_elr.contains(&broker))
     };
-    draft.change_next_batch(from, is_affected, |draft, id, rules| {
+    draft.change_partition_batch(from, is_affected, |draft, id, rules| {
         draft.change_partition(id, rules, |change| {
             change.isr.retain(|member| *member != broker);
             if !keeps_elr {
@@ -187,7 +187,7 @@ fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
     let Some(registration) = draft.image.brokers.get(&broker).filter(|registration| !registration.fenced) else {
         return;
     };
-    draft.push(MetadataRecord::BrokerRegistrationChange {
+    draft.push_record(MetadataRecord::BrokerRegistrationChange {
         broker,
         broker_epoch: registration.broker_epoch,
         fenced: Some(true),
@@ -198,7 +198,7 @@ fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
 /// The broker is no longer part of the cluster.
 pub(super) fn on_broker_unregistered(draft: &mut DecisionBuilder, broker: BrokerId) {
     draft.set_active(broker, false);
-    draft.change_all(
+    draft.change_all_partitions(
         |partition| [&partition.isr, &partition.elr, &partition.last_in_sync].iter().any(|list| list.contains(&broker)),
         |_, change| {
             change.isr.retain(|member| *member != broker);

@@ -43,19 +43,19 @@ mod harness;
 #[cfg(test)]
 mod model_tests;
 
-use crate::api::ControllerApi;
+use crate::api::ControllerHandler;
 use crate::config::ClusterConfig;
-use crate::controller::admin::Requester;
+use crate::controller::admin::AdminRequester;
 use crate::controller::admin_context::AdminContext;
-pub(crate) use crate::controller::broker_request::BrokerRequest;
+pub(crate) use crate::controller::broker_request::ControllerRequest;
 use crate::controller::brokers::BrokerSessions;
-use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
+use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::io::Wake;
 use crate::observe::EventKind;
 use crate::prng::Prng;
-use crate::quota::mutations::MutationQuotas;
+use crate::quota::mutations::ControllerMutationQuotas;
 use crate::time::Instant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
@@ -77,7 +77,7 @@ pub struct ControllerEnv<'a> {
     /// The static configuration.
     pub config: &'a ClusterConfig,
     /// The metadata log's high watermark.
-    pub committed: i64,
+    pub high_watermark: i64,
 }
 
 /// The response of a decision.
@@ -116,17 +116,17 @@ pub struct ControllerDecision {
 #[derive(Debug, Clone)]
 pub struct Controller {
     image: MetadataImage,
-    sessions: BrokerSessions,
+    broker_sessions: BrokerSessions,
     next_balance: Option<Instant>,
     next_unclean_election: Instant,
     /// When to look for expired delegation tokens, if there are any.
     next_token_check: Instant,
     /// Unfinished sweeps, the oldest first.
-    sweeps: VecDeque<PartitionSweep>,
+    sweeps: VecDeque<LeaderAndIsrSweep>,
     /// When the next one continues.
     next_sweep_at: Instant,
     /// Partitions that clients created and deleted, for their quotas.
-    mutations: MutationQuotas,
+    mutation_quotas: ControllerMutationQuotas,
 }
 
 impl Controller {
@@ -136,26 +136,26 @@ impl Controller {
         let no_sweeps = VecDeque::new();
         let mut draft = DecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
-            features::bootstrap(&mut draft);
+            features::bootstrap_cluster(&mut draft);
         }
         let (decision, _) = draft.finish(None);
-        let sessions = BrokerSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
+        let broker_sessions = BrokerSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
         let next_balance = next_balance_at(env);
         let next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         // The previous controller may have ended in the middle of one.
-        let sweeps = VecDeque::from([PartitionSweep::new(SweepCause::Leaderless)]);
+        let sweeps = VecDeque::from([LeaderAndIsrSweep::new(IsrSweepCause::Leaderless)]);
         let next_sweep_at = env.now.just_after();
         let next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
-        let mutations = MutationQuotas::default();
+        let mutation_quotas = ControllerMutationQuotas::default();
         let controller = Controller {
             image,
-            sessions,
+            broker_sessions,
             next_balance,
             next_unclean_election,
             next_token_check,
             sweeps,
             next_sweep_at,
-            mutations,
+            mutation_quotas,
         };
         (controller, decision)
     }
@@ -166,29 +166,32 @@ impl Controller {
     }
 
     /// The unfenced brokers, each with the end of its session.
-    pub fn sessions(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
-        self.sessions.unfenced()
+    pub fn broker_sessions(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
+        self.broker_sessions.unfenced_expiries()
     }
 
     /// Decides a broker's request.
     pub(crate) fn handle_broker_request(
         &mut self,
         env: &mut ControllerEnv,
-        request: &BrokerRequest,
+        request: &ControllerRequest,
     ) -> ControllerDecision {
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        let is_heartbeat = matches!(request, BrokerRequest::Heartbeat(_));
+        let is_heartbeat = matches!(request, ControllerRequest::Heartbeat(_));
         let response = match request {
-            BrokerRequest::Register(request) => {
-                PeerResponse::RegisterBroker(brokers::register(&mut self.sessions, &mut draft, env.now, request))
+            ControllerRequest::Register(request) => {
+                PeerResponse::RegisterBroker(brokers::register(&mut self.broker_sessions, &mut draft, env.now, request))
             }
-            BrokerRequest::Heartbeat(request) => {
-                PeerResponse::BrokerHeartbeat(brokers::heartbeat(&mut self.sessions, &mut draft, env.now, request))
-            }
-            BrokerRequest::AlterPartition(request) => {
+            ControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(brokers::heartbeat(
+                &mut self.broker_sessions,
+                &mut draft,
+                env.now,
+                request,
+            )),
+            ControllerRequest::AlterPartition(request) => {
                 PeerResponse::AlterPartition(isr::alter_partitions(&mut draft, request))
             }
-            BrokerRequest::AllocateProducerIds(request) => {
+            ControllerRequest::AllocateProducerIds(request) => {
                 PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
             }
         };
@@ -203,10 +206,10 @@ impl Controller {
         &mut self,
         env: &mut ControllerEnv,
         broker: BrokerId,
-        found: &[damaged::OrphanLog],
+        orphans: &[damaged::OrphanLog],
     ) -> ControllerDecision {
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        damaged::restore_topics(&mut draft, broker, found);
+        damaged::restore_topics(&mut draft, broker, orphans);
         let finished = draft.finish(None);
         self.queue_sweeps(env.now, finished)
     }
@@ -215,15 +218,15 @@ impl Controller {
     pub(crate) fn handle_admin_request(
         &mut self,
         env: &mut ControllerEnv,
-        requester: Requester,
-        request: &dyn ControllerApi,
+        requester: AdminRequester,
+        request: &dyn ControllerHandler,
     ) -> ControllerDecision {
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        let sessions = &mut self.sessions;
+        let sessions = &mut self.broker_sessions;
         let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
         let permits =
-            self.mutations.permits(&self.image.quotas, (requester.user, requester.client_id), windows, env.now);
-        let Requester { version, principal, .. } = requester;
+            self.mutation_quotas.permits(&self.image.quotas, (requester.user, requester.client_id), windows, env.now);
+        let AdminRequester { version, principal, .. } = requester;
         let mut context =
             AdminContext { draft: &mut draft, sessions, rng: env.rng, permits, version, principal, wall_ms };
         let mut response = request.decide(&mut context);
@@ -243,7 +246,7 @@ impl Controller {
     fn queue_sweeps(
         &mut self,
         now: Instant,
-        (decision, rest): (ControllerDecision, Vec<PartitionSweep>),
+        (decision, rest): (ControllerDecision, Vec<LeaderAndIsrSweep>),
     ) -> ControllerDecision {
         if !rest.is_empty() {
             self.sweeps.extend(rest);
@@ -261,17 +264,17 @@ impl Controller {
         if let Some(sweep) = sweep {
             sweep.run(&mut draft);
         }
-        brokers::fence_expired(&mut self.sessions, &mut draft, env.now);
+        brokers::fence_expired(&mut self.broker_sessions, &mut draft, env.now);
         if self.next_balance.is_some_and(|at| at <= env.now) {
             let is_done = elections::balance_leaders(&mut draft);
             self.next_balance = if is_done { next_balance_at(env) } else { Some(env.now) };
         }
         if self.next_unclean_election <= env.now {
-            PartitionSweep::new(SweepCause::UncleanElection).run(&mut draft);
+            LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         }
         if self.has_tokens() && self.next_token_check <= env.now {
-            access::tokens::remove_expired(&mut draft, env.wall_ms);
+            access::tokens::remove_expired_tokens(&mut draft, env.wall_ms);
             self.next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         }
         let finished = draft.finish(None);
@@ -287,7 +290,7 @@ impl Controller {
 
     /// When [`Controller::tick`] has something to do.
     pub fn next_wake(&self) -> Option<Wake> {
-        let session = self.sessions.next_expiry().map(|at| Wake { at, reason: "a broker's session runs out" });
+        let session = self.broker_sessions.next_expiry().map(|at| Wake { at, reason: "a broker's session runs out" });
         let balance = self.next_balance.map(|at| Wake { at, reason: "preferred leaders are put back" });
         let unclean = Wake { at: self.next_unclean_election, reason: "leaderless partitions are looked at" };
         let sweeps =
@@ -305,7 +308,7 @@ impl Controller {
         }
         for broker in delta.brokers {
             let is_fenced = self.image.brokers.get(&broker).is_none_or(|registration| registration.fenced);
-            self.sessions.set_fenced(broker, is_fenced);
+            self.broker_sessions.set_fenced(broker, is_fenced);
         }
     }
 }

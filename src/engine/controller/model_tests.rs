@@ -1,12 +1,12 @@
 //! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no fenced broker in an
 //! ISR, rising epochs, and a replay with the same image.
 
-use crate::api::ControllerApi;
+use crate::api::ControllerHandler;
 use crate::controller::configs;
 use crate::controller::harness::{ControllerHarness, directory};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState};
-use crate::testing::proptest_cases;
+use crate::testing::proptest_config;
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -35,7 +35,7 @@ enum ShutdownKind {
 }
 
 #[derive(Debug, Clone)]
-enum Step {
+enum ModelStep {
     Register(i32, ShutdownKind),
     Heartbeat { broker: i32, is_caught_up: bool, want_fence: bool, want_shut_down: bool },
     Advance(u64),
@@ -51,7 +51,7 @@ enum Step {
     Unregister(i32),
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ModelStep> {
     let broker = 1..=BROKERS;
     let shutdown = prop_oneof![
         4 => Just(ShutdownKind::Clean),
@@ -63,29 +63,29 @@ fn step() -> impl Strategy<Value = Step> {
         (any::<usize>(), any::<u8>(), prop_oneof![8 => Just(0), 1 => -1..=1], prop_oneof![8 => Just(0), 1 => -1..=1]);
     let min_isr = prop_oneof![Just("1"), Just("2"), Just("3")];
     prop_oneof![
-        4 => (broker.clone(), shutdown).prop_map(|(broker, shutdown)| Step::Register(broker, shutdown)),
+        4 => (broker.clone(), shutdown).prop_map(|(broker, shutdown)| ModelStep::Register(broker, shutdown)),
         12 => heartbeat.prop_map(|(broker, is_caught_up, want_fence, want_shut_down)| {
-            Step::Heartbeat { broker, is_caught_up, want_fence, want_shut_down }
+            ModelStep::Heartbeat { broker, is_caught_up, want_fence, want_shut_down }
         }),
-        6 => prop_oneof![4 => 1_u64..400, 1 => Just(700), 1 => Just(301_000)].prop_map(Step::Advance),
+        6 => prop_oneof![4 => 1_u64..400, 1 => Just(700), 1 => Just(301_000)].prop_map(ModelStep::Advance),
         10 => alter.prop_map(|(pick, members, leader_epoch, partition_epoch)| {
-            Step::AlterPartition { pick, members, leader_epoch, partition_epoch }
+            ModelStep::AlterPartition { pick, members, leader_epoch, partition_epoch }
         }),
         4 => (0..3_u8, 1..4_i32, 1..5_i16)
-            .prop_map(|(name, partitions, factor)| Step::CreateTopic { name, partitions, factor }),
-        1 => (0..3_u8).prop_map(Step::DeleteTopic),
-        1 => (0..3_u8, 1..6_i32).prop_map(|(name, count)| Step::AddPartitions(name, count)),
-        2 => (0..2_i8).prop_map(Step::Elect),
+            .prop_map(|(name, partitions, factor)| ModelStep::CreateTopic { name, partitions, factor }),
+        1 => (0..3_u8).prop_map(ModelStep::DeleteTopic),
+        1 => (0..3_u8, 1..6_i32).prop_map(|(name, count)| ModelStep::AddPartitions(name, count)),
+        2 => (0..2_i8).prop_map(ModelStep::Elect),
         4 => (any::<usize>(), Just((1..=BROKERS).collect::<Vec<_>>()).prop_shuffle(), 1..=4_usize).prop_map(
-            |(pick, mut to, length)| { to.truncate(length); Step::Reassign { pick, to } }
+            |(pick, mut to, length)| { to.truncate(length); ModelStep::Reassign { pick, to } }
         ),
-        1 => any::<usize>().prop_map(Step::CancelReassignment),
+        1 => any::<usize>().prop_map(ModelStep::CancelReassignment),
         2 => (0..3_u8, min_isr.clone())
-            .prop_map(|(name, value)| Step::SetTopicConfig { name, key: "min.insync.replicas", value }),
+            .prop_map(|(name, value)| ModelStep::SetTopicConfig { name, key: "min.insync.replicas", value }),
         1 => (0..3_u8, prop_oneof![Just("true"), Just("false")])
-            .prop_map(|(name, value)| Step::SetTopicConfig { name, key: "unclean.leader.election.enable", value }),
-        1 => min_isr.prop_map(Step::SetMinIsr),
-        1 => broker.prop_map(Step::Unregister),
+            .prop_map(|(name, value)| ModelStep::SetTopicConfig { name, key: "unclean.leader.election.enable", value }),
+        1 => min_isr.prop_map(ModelStep::SetMinIsr),
+        1 => broker.prop_map(ModelStep::Unregister),
     ]
 }
 
@@ -100,7 +100,7 @@ fn set_config_request(kind: i8, name: StrBytes, key: &str, value: &str) -> Incre
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
-struct Model {
+struct ControllerModel {
     cluster: ControllerHarness,
     disks: Vec<DirectoryId>,
     /// The image after each record, and what was true before it.
@@ -108,11 +108,11 @@ struct Model {
     checked_records: usize,
 }
 
-impl Model {
-    fn new() -> Model {
+impl ControllerModel {
+    fn new() -> ControllerModel {
         let cluster = ControllerHarness::new(3);
         let disks = (0..=BROKERS).map(directory).collect();
-        Model { cluster, disks, checked: MetadataImage::default(), checked_records: 0 }
+        ControllerModel { cluster, disks, checked: MetadataImage::default(), checked_records: 0 }
     }
 
     fn partition(&self, pick: usize) -> Option<(PartitionId, String, PartitionState)> {
@@ -122,22 +122,22 @@ impl Model {
         (!all.is_empty()).then(|| all[pick % all.len()].clone())
     }
 
-    fn apply(&mut self, step: &Step) {
+    fn apply(&mut self, step: &ModelStep) {
         match step {
-            Step::Register(broker, shutdown) => self.register(*broker, *shutdown),
-            Step::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
+            ModelStep::Register(broker, shutdown) => self.register(*broker, *shutdown),
+            ModelStep::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
                 let applied = if *is_caught_up { self.cluster.end_offset() - 1 } else { 0 };
                 self.cluster.heartbeat(*broker, applied, *want_fence, *want_shut_down);
             }
-            Step::Advance(milliseconds) => self.cluster.advance(*milliseconds),
-            Step::AlterPartition { pick, members, leader_epoch, partition_epoch } => {
+            ModelStep::Advance(milliseconds) => self.cluster.advance(*milliseconds),
+            ModelStep::AlterPartition { pick, members, leader_epoch, partition_epoch } => {
                 self.alter_partition(*pick, *members, *leader_epoch, *partition_epoch);
             }
-            Step::Reassign { pick, to } => {
+            ModelStep::Reassign { pick, to } => {
                 let to = to.iter().map(|id| WireBrokerId(*id)).collect();
                 self.reassign(*pick, Some(to));
             }
-            Step::CancelReassignment(pick) => self.reassign(*pick, None),
+            ModelStep::CancelReassignment(pick) => self.reassign(*pick, None),
             other => self.admin(other),
         }
     }
@@ -145,7 +145,7 @@ impl Model {
     fn register(&mut self, broker: i32, shutdown: ShutdownKind) {
         let index = usize::try_from(broker).expect("a positive id");
         let previous = match shutdown {
-            ShutdownKind::Clean => self.cluster.epoch_of(broker),
+            ShutdownKind::Clean => self.cluster.broker_epoch_of(broker),
             ShutdownKind::Unclean => -1,
             ShutdownKind::Wiped(salt) => {
                 self.disks[index] = DirectoryId(Uuid::from_u128(u128::from(salt) << 32 | u128::from(index as u32)));
@@ -163,7 +163,7 @@ impl Model {
             .replicas
             .iter()
             .filter(|replica| is_in_isr(replica))
-            .map(|id| (*id, self.cluster.epoch_of(id.0)))
+            .map(|id| (*id, self.cluster.broker_epoch_of(id.0)))
             .collect();
         let item = AlterPartitionItem {
             partition,
@@ -183,9 +183,9 @@ impl Model {
         self.cluster.admin_request(ApiKey::AlterPartitionReassignments, &request);
     }
 
-    fn admin(&mut self, step: &Step) {
-        let (api, request): (ApiKey, Box<dyn ControllerApi>) = match step {
-            Step::CreateTopic { name, partitions, factor } => {
+    fn admin(&mut self, step: &ModelStep) {
+        let (api, request): (ApiKey, Box<dyn ControllerHandler>) = match step {
+            ModelStep::CreateTopic { name, partitions, factor } => {
                 let topic = CreatableTopic::default()
                     .with_name(topic_name(*name))
                     .with_num_partitions(*partitions)
@@ -193,13 +193,13 @@ impl Model {
                 let request = CreateTopicsRequest::default().with_topics(vec![topic]);
                 (ApiKey::CreateTopics, Box::new(request))
             }
-            Step::DeleteTopic(name) => {
+            ModelStep::DeleteTopic(name) => {
                 let topic = kafka_protocol::messages::delete_topics_request::DeleteTopicState::default()
                     .with_name(Some(topic_name(*name)));
                 let request = DeleteTopicsRequest::default().with_topics(vec![topic]);
                 (ApiKey::DeleteTopics, Box::new(request))
             }
-            Step::AddPartitions(name, count) => {
+            ModelStep::AddPartitions(name, count) => {
                 let topic = CreatePartitionsTopic::default()
                     .with_name(topic_name(*name))
                     .with_count(*count)
@@ -207,18 +207,18 @@ impl Model {
                 let request = CreatePartitionsRequest::default().with_topics(vec![topic]);
                 (ApiKey::CreatePartitions, Box::new(request))
             }
-            Step::Elect(kind) => {
+            ModelStep::Elect(kind) => {
                 let request = ElectLeadersRequest::default().with_election_type(*kind).with_topic_partitions(None);
                 (ApiKey::ElectLeaders, Box::new(request))
             }
-            Step::SetTopicConfig { name, key, value } => {
+            ModelStep::SetTopicConfig { name, key, value } => {
                 (ApiKey::IncrementalAlterConfigs, Box::new(set_config_request(2, topic_name(*name).0, key, value)))
             }
-            Step::SetMinIsr(value) => (
+            ModelStep::SetMinIsr(value) => (
                 ApiKey::IncrementalAlterConfigs,
                 Box::new(set_config_request(4, text(""), "min.insync.replicas", value)),
             ),
-            Step::Unregister(broker) => {
+            ModelStep::Unregister(broker) => {
                 let request = UnregisterBrokerRequest::default().with_broker_id(WireBrokerId(*broker));
                 (ApiKey::UnregisterBroker, Box::new(request))
             }
@@ -299,7 +299,7 @@ fn assert_no_electable_leader(image: &MetadataImage) {
 }
 
 proptest! {
-    #![proptest_config(proptest_cases(400))]
+    #![proptest_config(proptest_config(400))]
 
     #[test]
     fn whatever_happens_the_invariants_hold_after_every_record(
@@ -307,10 +307,10 @@ proptest! {
         portion in prop_oneof![Just(1), Just(2), Just(500)],
         settles in prop::bool::weighted(0.7),
     ) {
-        let mut model = Model::new();
+        let mut model = ControllerModel::new();
         model.cluster.config.partitions_per_step = portion;
         for broker in 1..=3 {
-            model.cluster.start(broker, -1);
+            model.cluster.start_broker(broker, -1);
         }
         model.check();
         for step in &steps {
@@ -327,19 +327,20 @@ proptest! {
 /// A late heartbeat of its old process let a broker lead while it was still leaving its partitions.
 #[test]
 fn a_broker_that_registers_again_stays_fenced_while_it_leaves_the_isrs() {
-    let mut model = Model::new();
+    let mut model = ControllerModel::new();
     model.cluster.config.partitions_per_step = 1;
     for broker in 1..=3 {
-        model.cluster.start(broker, -1);
+        model.cluster.start_broker(broker, -1);
     }
-    let heartbeat = |want_fence| Step::Heartbeat { broker: 2, is_caught_up: true, want_fence, want_shut_down: false };
+    let heartbeat =
+        |want_fence| ModelStep::Heartbeat { broker: 2, is_caught_up: true, want_fence, want_shut_down: false };
     let steps = [
-        Step::Advance(700),
+        ModelStep::Advance(700),
         heartbeat(false),
-        Step::CreateTopic { name: 0, partitions: 2, factor: 1 },
+        ModelStep::CreateTopic { name: 0, partitions: 2, factor: 1 },
         heartbeat(true),
-        Step::Advance(1),
-        Step::Register(2, ShutdownKind::Unclean),
+        ModelStep::Advance(1),
+        ModelStep::Register(2, ShutdownKind::Unclean),
         heartbeat(false),
     ];
     for step in &steps {
@@ -347,6 +348,6 @@ fn a_broker_that_registers_again_stays_fenced_while_it_leaves_the_isrs() {
         model.check();
     }
     assert!(model.cluster.image().brokers[&BrokerId(2)].fenced);
-    model.apply(&Step::Reassign { pick: 0, to: vec![1] });
+    model.apply(&ModelStep::Reassign { pick: 0, to: vec![1] });
     model.finish_sweeps();
 }

@@ -16,18 +16,18 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// How a leader may be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ElectionKind {
+pub(super) enum LeaderElectionType {
     /// The current leader, else the first in-sync replica.
     InSync,
     /// The preferred leader before the current one.
     Preferred,
-    /// As [`ElectionKind::InSync`], but rather a replica that is not in sync than none.
+    /// As [`LeaderElectionType::InSync`], but rather a replica that is not in sync than none.
     Unclean,
 }
 
 /// The rules for a partition, from the topic's configuration and the features.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct TopicRules {
+pub(super) struct ElectionRules {
     pub min_insync_replicas: i32,
     /// `unclean.leader.election.enable`.
     pub unclean_election: bool,
@@ -51,10 +51,10 @@ pub(super) struct PartitionChangeResult {
 /// A change in progress. Fields that are not set stay as they are.
 pub(super) struct PartitionChangeBuilder<'a> {
     before: &'a PartitionState,
-    rules: TopicRules,
+    rules: ElectionRules,
     may_lead: &'a dyn Fn(BrokerId) -> bool,
     /// How a leader may be chosen.
-    pub election: ElectionKind,
+    pub election: LeaderElectionType,
     /// The requested ISR.
     pub isr: Vec<BrokerId>,
     /// The requested replicas.
@@ -91,14 +91,14 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// No change yet.
     pub fn new(
         before: &'a PartitionState,
-        rules: TopicRules,
+        rules: ElectionRules,
         may_lead: &'a dyn Fn(BrokerId) -> bool,
     ) -> PartitionChangeBuilder<'a> {
         PartitionChangeBuilder {
             before,
             rules,
             may_lead,
-            election: if rules.unclean_election { ElectionKind::Unclean } else { ElectionKind::InSync },
+            election: if rules.unclean_election { LeaderElectionType::Unclean } else { LeaderElectionType::InSync },
             isr: before.isr.clone(),
             replicas: before.replicas.clone(),
             adding: before.adding.clone(),
@@ -228,7 +228,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn elect_leader(&self) -> (Option<BrokerId>, ElectionReason) {
         let from_elr = self.isr.is_empty();
         let clean = if from_elr { ElectionReason::EligibleLeaderReplica } else { ElectionReason::InSync };
-        if self.election == ElectionKind::Preferred
+        if self.election == LeaderElectionType::Preferred
             && let Some(preferred) = self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
         {
             return (Some(preferred), if from_elr { clean } else { ElectionReason::Preferred });
@@ -249,7 +249,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             }
         }
         let is_unclean_allowed =
-            self.election == ElectionKind::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
+            self.election == LeaderElectionType::Unclean || self.rules.mutant == Some(Mutant::LeaderOutsideIsr);
         let is_last_copy = self.replicas.iter().all(|replica| self.is_damaged(*replica));
         let is_unclean_candidate =
             |replica: &BrokerId| (self.may_lead)(*replica) && (is_last_copy || !self.is_damaged(*replica));
@@ -267,7 +267,10 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.
     fn needs_last_resort(&self) -> bool {
         let is_lost = |broker: BrokerId| self.effective_damage().iter().any(|damaged| damaged.broker == broker);
-        self.has_last_resort() && self.isr.is_empty() && self.elr.is_empty() && self.before.leader.is_none_or(is_lost)
+        self.allows_last_resort()
+            && self.isr.is_empty()
+            && self.elr.is_empty()
+            && self.before.leader.is_none_or(is_lost)
     }
 
     /// The replicas last known to be complete: the last leader, then those that left last.
@@ -283,12 +286,12 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Without ELR, there is one only if a replica is damaged.
-    fn has_last_resort(&self) -> bool {
+    fn allows_last_resort(&self) -> bool {
         self.rules.has_elr || !self.damaged.is_empty()
     }
 
     fn last_known_elr(&self, leader: Option<BrokerId>) -> Vec<BrokerId> {
-        if leader.is_some() || !self.has_last_resort() {
+        if leader.is_some() || !self.allows_last_resort() {
             return Vec::new();
         }
         let led_last = self.before.leader.filter(|_| self.isr.is_empty());
@@ -301,7 +304,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.damaged.iter().any(|damaged| damaged.broker == replica)
     }
 
-    /// Notes the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
+    /// Records the replicas that left ISR or ELR without known damage, including those that leave now, until a leader continues without them.
     fn update_last_in_sync(&mut self, min_isr: usize) {
         let mut last = std::mem::take(&mut self.last_in_sync);
         if (self.is_leader_request || self.leader_continues) && self.isr.len() >= min_isr {
@@ -335,8 +338,8 @@ impl<'a> PartitionChangeBuilder<'a> {
 mod tests {
     use super::*;
 
-    const RULES: TopicRules =
-        TopicRules { min_insync_replicas: 2, unclean_election: false, has_elr: true, mutant: None };
+    const RULES: ElectionRules =
+        ElectionRules { min_insync_replicas: 2, unclean_election: false, has_elr: true, mutant: None };
 
     fn ids(numbers: &[i32]) -> Vec<BrokerId> {
         numbers.iter().copied().map(BrokerId).collect()
@@ -346,7 +349,12 @@ mod tests {
         PartitionState::new(ids(&[1, 2, 3]), ids(&[1, 2, 3]))
     }
 
-    fn change(before: &PartitionState, rules: TopicRules, alive: &[i32], isr: &[i32]) -> Option<PartitionChangeResult> {
+    fn change(
+        before: &PartitionState,
+        rules: ElectionRules,
+        alive: &[i32],
+        isr: &[i32],
+    ) -> Option<PartitionChangeResult> {
         let alive = ids(alive);
         let may_lead = |replica: BrokerId| alive.contains(&replica);
         let mut change = PartitionChangeBuilder::new(before, rules, &may_lead);
@@ -433,7 +441,7 @@ mod tests {
     fn an_unclean_election_needs_to_be_allowed_and_empties_the_elr() {
         let before = PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three_replicas() };
         assert_eq!(change(&before, RULES, &[3], &[]), None);
-        let changed = change(&before, TopicRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
+        let changed = change(&before, ElectionRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
         assert_eq!(changed.state.leader, Some(BrokerId(3)));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[3]), vec![]));
         assert_eq!(changed.election, Some(ElectionReason::Unclean));
@@ -443,7 +451,7 @@ mod tests {
     #[test]
     fn without_elr_the_last_member_of_the_isr_stays_in_it() {
         let before = PartitionState { isr: ids(&[1]), ..three_replicas() };
-        let changed = change(&before, TopicRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
+        let changed = change(&before, ElectionRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
         assert_eq!((changed.state.isr, changed.state.leader), (ids(&[1]), None));
         assert!(changed.state.elr.is_empty());
     }
@@ -451,7 +459,7 @@ mod tests {
     #[test]
     fn a_minimum_above_the_number_of_replicas_counts_as_all_of_them() {
         let before = PartitionState::new(ids(&[1]), ids(&[1]));
-        let rules = TopicRules { min_insync_replicas: 3, ..RULES };
+        let rules = ElectionRules { min_insync_replicas: 3, ..RULES };
         assert_eq!(before.effective_min_isr(3), 1);
         assert_eq!(change(&before, rules, &[1], &[1]), None);
     }
@@ -461,7 +469,7 @@ mod tests {
         let before = PartitionState { leader: Some(BrokerId(2)), ..three_replicas() };
         let may_lead = |_| true;
         let mut change = PartitionChangeBuilder::new(&before, RULES, &may_lead);
-        change.election = ElectionKind::Preferred;
+        change.election = LeaderElectionType::Preferred;
         let changed = change.build().expect("1 is in sync");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
         assert_eq!(changed.election, Some(ElectionReason::Preferred));

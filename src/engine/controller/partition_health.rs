@@ -10,7 +10,7 @@ use crate::controller::record::PartitionState;
 use kafkarium_protocol::ids::BrokerId;
 
 impl PartitionState {
-    /// The leader, if it answers. A dead or suspended leader does not count, although the controller may not have noticed it yet. A partition without a leader
+    /// The leader, if it responds. A dead or suspended leader does not count, although the controller may not have noticed it yet. A partition without a leader
     /// is offline.
     pub fn reachable_leader(&self, is_reachable: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         self.leader.filter(|leader| is_reachable(*leader))

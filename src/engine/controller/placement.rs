@@ -14,12 +14,12 @@ use std::collections::BTreeMap;
 
 /// The brokers of a rack.
 #[derive(Debug, Clone, Default)]
-struct Rack {
+struct RackBrokers {
     unfenced: Vec<BrokerId>,
     fenced: Vec<BrokerId>,
 }
 
-impl Rack {
+impl RackBrokers {
     /// The brokers for partition `rotation`: each time another one comes first, and fenced ones last.
     fn rotated_brokers(&self, rotation: usize) -> impl Iterator<Item = BrokerId> {
         let rotate = move |brokers: &[BrokerId]| {
@@ -36,7 +36,7 @@ impl Rack {
 #[derive(Debug)]
 pub struct ReplicaPlacer<'r> {
     rng: &'r mut Prng,
-    racks: Vec<Rack>,
+    racks: Vec<RackBrokers>,
     brokers: usize,
     unfenced: usize,
     rotation: usize,
@@ -46,17 +46,17 @@ pub struct ReplicaPlacer<'r> {
 impl<'r> ReplicaPlacer<'r> {
     /// For the brokers of an image.
     pub fn new(image: &MetadataImage, rng: &'r mut Prng) -> ReplicaPlacer<'r> {
-        let mut racks: BTreeMap<Option<&str>, Rack> = BTreeMap::new();
+        let mut racks: BTreeMap<Option<&str>, RackBrokers> = BTreeMap::new();
         for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.in_controlled_shutdown) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             if broker.fenced { rack.fenced.push(*id) } else { rack.unfenced.push(*id) }
         }
-        let racks: Vec<Rack> = racks.into_values().collect();
+        let racks: Vec<RackBrokers> = racks.into_values().collect();
         let unfenced = racks.iter().map(|rack| rack.unfenced.len()).sum();
         let brokers = unfenced + racks.iter().map(|rack| rack.fenced.len()).sum::<usize>();
         let below = |rng: &mut Prng, bound: usize| {
             let bound = u64::try_from(bound.max(1)).expect("few brokers");
-            usize::try_from(rng.below(bound)).expect("few brokers")
+            usize::try_from(rng.next_below(bound)).expect("few brokers")
         };
         let first_rack = below(rng, racks.len());
         let rotation = below(rng, unfenced);

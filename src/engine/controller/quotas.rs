@@ -4,12 +4,12 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::api::{AdminApi, ControllerApi};
+use crate::api::{AdminErrorResponse, ControllerHandler};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
 use crate::quota::image::QuotaImage;
-use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use core::net::IpAddr;
 use kafka_protocol::messages::alter_client_quotas_request::{
     EntityData as RequestedEntity, EntryData as RequestedEntry, OpData,
@@ -21,13 +21,13 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl AdminApi for AlterClientQuotasRequest {
+impl AdminErrorResponse for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         build_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
     }
 }
 
-impl ControllerApi for AlterClientQuotasRequest {
+impl ControllerHandler for AlterClientQuotasRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();
@@ -41,7 +41,7 @@ impl ControllerApi for AlterClientQuotasRequest {
             (entry, changed.map(|new| records.extend(new)))
         }));
         if !self.validate_only {
-            records.into_iter().for_each(|record| context.draft.push(record));
+            records.into_iter().for_each(|record| context.draft.push_record(record));
         }
         response
     }
@@ -105,9 +105,9 @@ fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
 
 /// The records that set an entity's quotas as requested.
 fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> Result<Vec<MetadataRecord>, ApiError> {
-    let mut requested: BTreeMap<QuotaKey, Option<QuotaLimit>> = BTreeMap::new();
+    let mut requested: BTreeMap<QuotaType, Option<QuotaLimit>> = BTreeMap::new();
     for op in ops {
-        let key = QuotaKey::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
+        let key = QuotaType::by_name(&op.key).filter(|key| key.is_ip_quota() == entity.ip.is_some());
         let Some(key) = key else { return invalid_request(format!("Invalid configuration key {}", op.key)) };
         let value = if op.remove { None } else { Some(parse_limit(key, op.value)?) };
         if requested.insert(key, value).is_some() {
@@ -121,7 +121,7 @@ fn quota_records(quotas: &QuotaImage, entity: &QuotaEntity, ops: &[OpData]) -> R
     Ok(changed.map(|(key, value)| MetadataRecord::ClientQuota { entity: entity.clone(), key, value }).collect())
 }
 
-fn parse_limit(key: QuotaKey, value: f64) -> Result<QuotaLimit, ApiError> {
+fn parse_limit(key: QuotaType, value: f64) -> Result<QuotaLimit, ApiError> {
     let name = key.name();
     let Some(limit) = QuotaLimit::from_wire(value) else {
         return invalid_request(format!("Quota {name} must be greater than 0"));

@@ -5,7 +5,7 @@
 use crate::access::acl::Acl;
 use crate::access::delegation::DelegationToken;
 use crate::access::scram::ScramCredential;
-use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use bytes::Bytes;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
 use kafkarium_protocol::sasl::SaslMechanism;
@@ -93,7 +93,7 @@ pub enum MetadataRecord {
     /// The user can no longer log in with it.
     RemoveUserScramCredential { user: String, mechanism: SaslMechanism },
     /// A quota, or its removal.
-    ClientQuota { entity: QuotaEntity, key: QuotaKey, value: Option<QuotaLimit> },
+    ClientQuota { entity: QuotaEntity, key: QuotaType, value: Option<QuotaLimit> },
     /// A new delegation token, or another expiry time of one.
     DelegationToken { token: DelegationToken },
     /// The token was removed.
@@ -266,8 +266,8 @@ mod tests {
 
     fn quotas() -> [MetadataRecord; 2] {
         let entity = QuotaEntity { user: Some("app".to_owned()), client_id: Some(String::new()), ip: None };
-        let (key, value) = (QuotaKey::RequestPercentage, QuotaLimit::from_wire(12.5));
-        let removed = QuotaKey::ProducerByteRate;
+        let (key, value) = (QuotaType::RequestPercentage, QuotaLimit::from_wire(12.5));
+        let removed = QuotaType::ProducerByteRate;
         [
             MetadataRecord::ClientQuota { entity, key, value },
             MetadataRecord::ClientQuota { entity: QuotaEntity::default(), key: removed, value: None },

@@ -15,7 +15,7 @@ use kafkarium_protocol::codec::{AdminRequest, Request, Response};
 use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 
 /// Replaces a secret, as in Kafka's own logs (`Password.HIDDEN`).
-pub const HIDDEN: &str = "[hidden]";
+pub const HIDDEN_VALUE: &str = "[hidden]";
 
 /// A broker's resource type in requests about configurations (`ConfigResource.Type.BROKER`).
 const BROKER: i8 = 4;
@@ -31,9 +31,10 @@ pub fn is_secret(name: &str) -> bool {
 /// The request without the secrets in it; `None` if there are none.
 pub fn strip_secrets(request: &Request) -> Option<Request> {
     let hide = |resource: i8, name: &str, value: &mut Option<StrBytes>| {
-        let is_exposed = resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN) && is_secret(name);
+        let is_exposed =
+            resource == BROKER && value.as_deref().is_some_and(|value| value != HIDDEN_VALUE) && is_secret(name);
         if is_exposed {
-            *value = Some(StrBytes::from_static_str(HIDDEN));
+            *value = Some(StrBytes::from_static_str(HIDDEN_VALUE));
         }
         is_exposed
     };
@@ -66,7 +67,7 @@ pub fn strip_secrets(request: &Request) -> Option<Request> {
 pub fn redact_request(request: &Request) -> Option<Request> {
     match request {
         Request::SaslAuthenticate(auth) => {
-            Some(Request::SaslAuthenticate(auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN.as_bytes()))))
+            Some(Request::SaslAuthenticate(auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN_VALUE.as_bytes()))))
         }
         Request::AlterUserScramCredentials(request) => {
             Some(Request::AlterUserScramCredentials(without_passwords(request)))
@@ -116,13 +117,13 @@ pub fn redact_peer_response(response: &PeerResponse) -> Option<PeerResponse> {
 }
 
 fn hidden_bytes() -> Bytes {
-    Bytes::from_static(HIDDEN.as_bytes())
+    Bytes::from_static(HIDDEN_VALUE.as_bytes())
 }
 
 fn without_passwords(request: &AlterUserScramCredentialsRequest) -> AlterUserScramCredentialsRequest {
     let mut request = request.clone();
     for credential in &mut request.upsertions {
-        credential.salted_password = Bytes::from_static(HIDDEN.as_bytes());
+        credential.salted_password = Bytes::from_static(HIDDEN_VALUE.as_bytes());
     }
     request
 }
@@ -189,7 +190,7 @@ mod tests {
             format!("{:?}", redact_peer_request(&forward)),
         ];
         for text in text {
-            assert!(text.contains(HIDDEN) && !text.contains("hunter2"), "{text}");
+            assert!(text.contains(HIDDEN_VALUE) && !text.contains("hunter2"), "{text}");
         }
     }
 
@@ -203,8 +204,8 @@ mod tests {
             Request::IncrementalAlterConfigs(IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
         };
         let given = request(BROKER, "ssl.key.password", "hunter2");
-        assert_eq!(strip_secrets(&given), Some(request(BROKER, "ssl.key.password", HIDDEN)));
-        assert_eq!(strip_secrets(&request(BROKER, "ssl.key.password", HIDDEN)), None);
+        assert_eq!(strip_secrets(&given), Some(request(BROKER, "ssl.key.password", HIDDEN_VALUE)));
+        assert_eq!(strip_secrets(&request(BROKER, "ssl.key.password", HIDDEN_VALUE)), None);
         assert_eq!(strip_secrets(&request(BROKER, "log.retention.ms", "1")), None);
         assert_eq!(strip_secrets(&request(2, "retention.ms", "1")), None);
     }

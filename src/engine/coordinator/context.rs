@@ -51,7 +51,7 @@ impl Broker {
         let mut producer_ids = std::mem::take(&mut self.producer_ids);
         let result = self.with_replicas(cx, |replicas, cx, rpc, env| {
             let result = action(cx, &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids });
-            replicas.after_coordinators(cx, rpc, env);
+            replicas.flush_coordinator_writes(cx, rpc, env);
             result
         });
         self.producer_ids = producer_ids;
@@ -60,7 +60,7 @@ impl Broker {
 
     /// The next timer of a coordinator or of a leader of share partitions.
     pub(crate) fn next_coordinator_wake(&self) -> Option<Wake> {
-        let shares = Wake::earlier(self.share_states.next_wake(), self.share_calls.next_wake());
+        let shares = Wake::earlier(self.share_coordinators.next_wake(), self.share_state_client.next_wake());
         let coordinators = Wake::earlier(self.groups.next_wake(), self.txns.next_wake());
         Wake::earlier(coordinators, Wake::earlier(shares, self.shares.next_wake()))
     }
@@ -76,8 +76,8 @@ impl Broker {
         if txns_due {
             self.with_txns(cx, |txns, cx, context| txns.on_wake(cx, context));
         }
-        if is_due(self.share_states.next_wake()) {
-            self.with_share_states(cx, |states, cx, context| states.on_wake(cx, context));
+        if is_due(self.share_coordinators.next_wake()) {
+            self.with_share_coordinators(cx, |states, cx, context| states.on_wake(cx, context));
         }
         self.wake_shares(cx);
     }
@@ -90,7 +90,9 @@ impl Broker {
             if !changed.is_empty() {
                 self.with_txns(cx, |txns, cx, context| txns.on_partitions_changed(cx, context, &changed));
                 self.with_groups(cx, |groups, cx, context| groups.on_partitions_changed(cx, context, &changed));
-                self.with_share_states(cx, |states, cx, context| states.on_partitions_changed(cx, context, &changed));
+                self.with_share_coordinators(cx, |states, cx, context| {
+                    states.on_partitions_changed(cx, context, &changed)
+                });
             }
             let is_any = self.send_transaction_messages(cx) | self.finish_share_step(cx);
             if !is_any && !self.replicas.has_coordinator_changes() {

@@ -23,15 +23,15 @@ pub fn put_string(to: &mut BytesMut, text: &str) {
 
 /// Reads fields one after another. Each fails if its bytes are not there.
 #[derive(Debug)]
-pub struct FieldReader<'a> {
+pub struct RecordFieldReader<'a> {
     bytes: &'a [u8],
     is_flexible: bool,
 }
 
-impl<'a> FieldReader<'a> {
+impl<'a> RecordFieldReader<'a> {
     /// A key, which is never flexible.
-    pub fn for_key(bytes: &'a [u8]) -> FieldReader<'a> {
-        FieldReader { bytes, is_flexible: false }
+    pub fn for_key(bytes: &'a [u8]) -> RecordFieldReader<'a> {
+        RecordFieldReader { bytes, is_flexible: false }
     }
 
     /// The version of a value, and a reader for the rest. From a version on, lengths are compact and fields may be
@@ -39,8 +39,11 @@ impl<'a> FieldReader<'a> {
     ///
     /// # Errors
     /// If the version is negative or truncated.
-    pub fn for_value(bytes: &'a [u8], flexible_from: i16) -> Result<(i16, FieldReader<'a>), MalformedRecordError> {
-        let mut from = FieldReader { bytes, is_flexible: false };
+    pub fn for_value(
+        bytes: &'a [u8],
+        flexible_from: i16,
+    ) -> Result<(i16, RecordFieldReader<'a>), MalformedRecordError> {
+        let mut from = RecordFieldReader { bytes, is_flexible: false };
         let version = from.int16()?;
         // A later version may only add tagged fields (KIP-915).
         if version < 0 {
@@ -51,8 +54,8 @@ impl<'a> FieldReader<'a> {
     }
 
     /// The bytes of a tagged field.
-    pub fn flexible(bytes: &'a [u8]) -> FieldReader<'a> {
-        FieldReader { bytes, is_flexible: true }
+    pub fn flexible(bytes: &'a [u8]) -> RecordFieldReader<'a> {
+        RecordFieldReader { bytes, is_flexible: true }
     }
 
     /// One byte.

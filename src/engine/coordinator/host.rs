@@ -2,7 +2,7 @@
 
 use crate::controller::image::MetadataImage;
 use crate::coordinator::{
-    Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue, coordinator_of, partition, partition_of,
+    CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue, coordinator_of, partition, partition_of,
 };
 use crate::io::{Ctx, Wake};
 use kafkarium_protocol::error::ErrorCode;
@@ -12,19 +12,19 @@ use std::sync::Arc;
 
 /// A broker's coordinators of one kind: one for each partition of their internal topic that the broker leads.
 #[derive(Debug, Clone)]
-pub struct Coordinators<C: Coordinator> {
+pub struct CoordinatorShards<C: CoordinatorShard> {
     shards: BTreeMap<i32, C>,
     timers: TimerQueue<i32>,
     pub(crate) shared: C::Shared,
 }
 
-impl<C: Coordinator> Default for Coordinators<C> {
-    fn default() -> Coordinators<C> {
-        Coordinators { shards: BTreeMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
+impl<C: CoordinatorShard> Default for CoordinatorShards<C> {
+    fn default() -> CoordinatorShards<C> {
+        CoordinatorShards { shards: BTreeMap::new(), timers: TimerQueue::default(), shared: C::Shared::default() }
     }
 }
 
-impl<C: Coordinator> Coordinators<C> {
+impl<C: CoordinatorShard> CoordinatorShards<C> {
     /// The partition of a key, if the topic exists.
     pub fn partition_of(image: &MetadataImage, key: &str) -> Option<PartitionId> {
         partition_of(image, C::TOPIC, key)
@@ -65,7 +65,7 @@ impl<C: Coordinator> Coordinators<C> {
     /// Calls the coordinator of a key, then settles it.
     ///
     /// # Errors
-    /// As [`Coordinators::shard`].
+    /// As [`CoordinatorShards::shard`].
     pub(crate) fn with_shard<R>(
         &mut self,
         cx: &mut Ctx,
@@ -81,7 +81,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// Calls the coordinator of a partition, if it is on this broker, then flushes it.
-    pub(crate) fn with_partition(
+    pub(crate) fn with_partition_shard(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -128,7 +128,7 @@ impl<C: Coordinator> Coordinators<C> {
             let begin = || C::new(cx, context, CoordinatorPartition::new(cx, id, log.leader_epoch, log.log_start));
             let shard = self.shards.entry(id.partition).or_insert_with(begin);
             shard.partition_mut().set_leader_epoch(log.leader_epoch);
-            partition::load(shard, cx, context);
+            partition::load_next_chunk(shard, cx, context);
             partition::advance_high_watermark(shard, cx, context, log.high_watermark);
             self.flush_shard(cx, context, id.partition);
         }

@@ -2,7 +2,7 @@
 //! leads the partition is its coordinator. This module finds the coordinator of a key, loads a coordinator from its partition when its broker becomes
 //! the leader, calls it when a timer is due, notifies it when its records are committed, and unloads it when its broker no longer leads.
 //!
-//! The keys and the decisions belong to a [`Coordinator`]: `group/shard.rs`, `txn/shard.rs` and `share/shard.rs`.
+//! The keys and the decisions belong to a [`CoordinatorShard`]: `group/shard.rs`, `txn/shard.rs` and `share/shard.rs`.
 
 mod context;
 pub mod deferred_response;
@@ -13,8 +13,8 @@ pub mod partition;
 mod timers;
 
 pub use context::CoordinatorContext;
-pub use deferred_response::{DeferredResponse, SetError};
-pub use host::Coordinators;
+pub use deferred_response::{DeferredResponse, SetResponseError};
+pub use host::CoordinatorShards;
 pub use partition::CoordinatorPartition;
 pub use timers::TimerQueue;
 
@@ -27,7 +27,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::fmt::Debug;
 
 /// The rules of one kind of coordinator, and its state for one partition.
-pub trait Coordinator: Debug + Clone {
+pub trait CoordinatorShard: Debug + Clone {
     /// The internal topic with its state.
     const TOPIC: &'static str;
     /// The reason of its timer while it loads, for people.
@@ -73,7 +73,7 @@ pub trait Coordinator: Debug + Clone {
     /// Passes on results and requests after each call.
     fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut Self::Shared);
 
-    /// Its broker no longer leads the partition: answers waiting requests with an error, so that clients retry.
+    /// Its broker no longer leads the partition: fails waiting requests, so that clients retry.
     fn unload(self, cx: &mut Ctx, shared: &mut Self::Shared);
 }
 

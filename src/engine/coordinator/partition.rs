@@ -4,7 +4,7 @@
 //! committed, after a timeout, or when this broker is no longer the leader. After a timeout it can still be committed
 //! later.
 
-use crate::coordinator::{Coordinator, CoordinatorContext};
+use crate::coordinator::{CoordinatorContext, CoordinatorShard};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::time::Instant;
@@ -19,7 +19,7 @@ const LOAD_CHUNK_BYTES: usize = 4 * 1024 * 1024;
 const LOAD_RETRY_MS: u64 = 1_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LoadState {
+enum ShardLoadState {
     /// Reads the log: the next offset, and the time of the next step.
     Loading { from: i64, at: Instant },
     /// Has read the log up to this offset.
@@ -27,7 +27,7 @@ enum LoadState {
 }
 
 #[derive(Debug, Clone)]
-struct PendingWrite<A> {
+struct UncommittedWrite<A> {
     /// The high watermark that commits it.
     end: i64,
     /// When the write times out.
@@ -41,8 +41,8 @@ struct PendingWrite<A> {
 pub struct CoordinatorPartition<A> {
     id: PartitionId,
     leader_epoch: i32,
-    load_state: LoadState,
-    writes: VecDeque<PendingWrite<A>>,
+    load_state: ShardLoadState,
+    writes: VecDeque<UncommittedWrite<A>>,
 }
 
 impl<A> CoordinatorPartition<A> {
@@ -51,7 +51,7 @@ impl<A> CoordinatorPartition<A> {
         CoordinatorPartition {
             id,
             leader_epoch,
-            load_state: LoadState::Loading { from: log_start, at: cx.now },
+            load_state: ShardLoadState::Loading { from: log_start, at: cx.now },
             writes: VecDeque::new(),
         }
     }
@@ -72,12 +72,12 @@ impl<A> CoordinatorPartition<A> {
 
     /// Whether the log is read to its end.
     pub fn is_loaded(&self) -> bool {
-        matches!(self.load_state, LoadState::Loaded { .. })
+        matches!(self.load_state, ShardLoadState::Loaded { .. })
     }
 
     /// Whether a record with this end offset was in the log before the coordinator became active.
-    pub fn is_inherited(&self, end: i64) -> bool {
-        matches!(self.load_state, LoadState::Loaded { end: loaded } if end <= loaded)
+    pub fn was_loaded(&self, end: i64) -> bool {
+        matches!(self.load_state, ShardLoadState::Loaded { end: loaded } if end <= loaded)
     }
 
     /// Appends all records or none. Returns the high watermark that commits them.
@@ -95,15 +95,15 @@ impl<A> CoordinatorPartition<A> {
 
     /// Adds a follow-up for a write. It runs when the high watermark reaches `end`, or at the deadline.
     pub fn await_commit(&mut self, end: i64, deadline: Instant, follow_up: A) {
-        self.writes.push_back(PendingWrite { end, deadline, follow_up });
+        self.writes.push_back(UncommittedWrite { end, deadline, follow_up });
     }
 
     /// The follow-ups of all waiting writes, for a coordinator that is unloaded.
-    pub fn take_waiting(&mut self) -> Vec<A> {
+    pub fn take_follow_ups(&mut self) -> Vec<A> {
         self.take_while(|_| true)
     }
 
-    fn take_while(&mut self, is_done: impl Fn(&PendingWrite<A>) -> bool) -> Vec<A> {
+    fn take_while(&mut self, is_done: impl Fn(&UncommittedWrite<A>) -> bool) -> Vec<A> {
         let mut done = Vec::new();
         while self.writes.front().is_some_and(&is_done) {
             done.extend(self.writes.pop_front().map(|write| write.follow_up));
@@ -113,11 +113,11 @@ impl<A> CoordinatorPartition<A> {
 }
 
 /// When the next timer of a coordinator expires, and why.
-pub(super) fn next_due<C: Coordinator>(coordinator: &C) -> Option<(Instant, &'static str)> {
+pub(super) fn next_due<C: CoordinatorShard>(coordinator: &C) -> Option<(Instant, &'static str)> {
     let partition = coordinator.partition();
     match partition.load_state {
-        LoadState::Loading { at, .. } => Some((at, C::LOADING_REASON)),
-        LoadState::Loaded { .. } => {
+        ShardLoadState::Loading { at, .. } => Some((at, C::LOADING_REASON)),
+        ShardLoadState::Loaded { .. } => {
             let write = partition.writes.front().map(|write| (write.deadline, C::WRITE_TIMEOUT_REASON));
             [write, coordinator.next_due()].into_iter().flatten().min()
         }
@@ -125,8 +125,13 @@ pub(super) fn next_due<C: Coordinator>(coordinator: &C) -> Option<(Instant, &'st
 }
 
 /// Reads the next part of the log.
-pub(super) fn load<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
-    let (id, LoadState::Loading { from, .. }) = (coordinator.partition().id, coordinator.partition().load_state) else {
+pub(super) fn load_next_chunk<C: CoordinatorShard>(
+    coordinator: &mut C,
+    cx: &mut Ctx,
+    context: &mut CoordinatorContext,
+) {
+    let (id, ShardLoadState::Loading { from, .. }) = (coordinator.partition().id, coordinator.partition().load_state)
+    else {
         return;
     };
     let Some(log) = context.replicas.leader_log_info(id) else { return };
@@ -148,16 +153,16 @@ pub(super) fn load<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &
         }
         Err(_) => resume_at = cx.now.plus_millis(LOAD_RETRY_MS),
     }
-    coordinator.partition_mut().load_state = LoadState::Loading { from: next, at: resume_at };
+    coordinator.partition_mut().load_state = ShardLoadState::Loading { from: next, at: resume_at };
     coordinator.commit(cx, log.high_watermark);
     if next >= log.log_end {
-        coordinator.partition_mut().load_state = LoadState::Loaded { end: log.log_end };
+        coordinator.partition_mut().load_state = ShardLoadState::Loaded { end: log.log_end };
         coordinator.activate(cx, context);
     }
 }
 
 /// The high watermark may have moved: runs the follow-ups of committed writes.
-pub(super) fn advance_high_watermark<C: Coordinator>(
+pub(super) fn advance_high_watermark<C: CoordinatorShard>(
     coordinator: &mut C,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
@@ -170,12 +175,12 @@ pub(super) fn advance_high_watermark<C: Coordinator>(
 }
 
 /// Handles expired timers.
-pub(super) fn on_due<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
+pub(super) fn on_due<C: CoordinatorShard>(coordinator: &mut C, cx: &mut Ctx, context: &mut CoordinatorContext) {
     let now = cx.now;
     match coordinator.partition().load_state {
-        LoadState::Loading { at, .. } if at > now => return,
-        LoadState::Loading { .. } => load(coordinator, cx, context),
-        LoadState::Loaded { .. } => {
+        ShardLoadState::Loading { at, .. } if at > now => return,
+        ShardLoadState::Loading { .. } => load_next_chunk(coordinator, cx, context),
+        ShardLoadState::Loaded { .. } => {
             for follow_up in coordinator.partition_mut().take_while(|write| write.deadline <= now) {
                 coordinator.on_write_complete(cx, context, follow_up, Err(ErrorCode::RequestTimedOut));
             }

@@ -9,9 +9,9 @@
 //!
 //! A group is never in the state `Dead`, because deleted groups are removed.
 
-use crate::group::member::{ClassicGroupMember, JoinParams};
+use crate::group::member::{ClassicGroupMember, JoinGroupParams};
 use crate::group::outcome::ClassicGroupEnv;
-use crate::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::record::{ClassicGroupMetadata, GroupRecord, MemberMetadata};
 use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -28,7 +28,7 @@ const MAX_RECENT_REBALANCES: usize = 8;
 
 /// The state of a group (`ClassicGroupState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum GroupState {
+pub enum ClassicGroupState {
     /// It has no members, but may have offsets.
     Empty,
     /// It waits for its members to join.
@@ -39,21 +39,21 @@ pub enum GroupState {
     Stable,
 }
 
-impl GroupState {
+impl ClassicGroupState {
     /// Kafka's name for it.
     pub fn name(self) -> &'static str {
         match self {
-            GroupState::Empty => "Empty",
-            GroupState::PreparingRebalance => "PreparingRebalance",
-            GroupState::CompletingRebalance => "CompletingRebalance",
-            GroupState::Stable => "Stable",
+            ClassicGroupState::Empty => "Empty",
+            ClassicGroupState::PreparingRebalance => "PreparingRebalance",
+            ClassicGroupState::CompletingRebalance => "CompletingRebalance",
+            ClassicGroupState::Stable => "Stable",
         }
     }
 }
 
 /// A rebalance that was started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rebalance {
+pub struct RebalanceInfo {
     /// When it started, in the coordinator's time.
     pub at: Instant,
     /// The generation that it ended.
@@ -63,7 +63,7 @@ pub struct Rebalance {
 
 /// A timer of a group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum GroupTimer {
+pub(super) enum ClassicGroupTimer {
     /// The initial rebalance delay of a new group is over. It is extended if members joined meanwhile.
     InitialDelay,
     /// The time for members to rejoin is over.
@@ -78,7 +78,7 @@ pub(super) enum GroupTimer {
 #[derive(Debug, Clone)]
 pub struct ClassicGroup {
     pub(super) id: Arc<str>,
-    pub(super) state: GroupState,
+    pub(super) state: ClassicGroupState,
     pub(super) was_empty: bool,
     pub(super) state_since_ms: Option<i64>,
     pub(super) generation: i32,
@@ -88,7 +88,7 @@ pub struct ClassicGroup {
     pub(super) members: BTreeMap<Arc<str>, ClassicGroupMember>,
     pub(super) static_members: BTreeMap<Arc<str>, Arc<str>>,
     /// Member ids that were assigned but have not joined yet, with their expiry.
-    pub(super) pending: BTreeMap<Arc<str>, Instant>,
+    pub(super) pending_members: BTreeMap<Arc<str>, Instant>,
     /// Members of this generation that have not sent SyncGroup yet.
     pub(super) pending_sync: BTreeSet<Arc<str>>,
     /// A member joined during the initial delay of a new group.
@@ -96,11 +96,11 @@ pub struct ClassicGroup {
     /// How much longer the initial delay may last, in milliseconds.
     pub(super) initial_delay_left_ms: u64,
     /// Topics of consumers; `None` if the subscriptions cannot be read.
-    pub(super) subscribed: Option<BTreeSet<String>>,
-    pub(super) join_due: Option<(Instant, GroupTimer)>,
+    pub(super) subscribed_topics: Option<BTreeSet<String>>,
+    pub(super) join_due: Option<(Instant, ClassicGroupTimer)>,
     pub(super) sync_due: Option<Instant>,
-    pub(super) due: BTreeSet<(Instant, GroupTimer)>,
-    pub(super) rebalances: VecDeque<Rebalance>,
+    pub(super) timers: BTreeSet<(Instant, ClassicGroupTimer)>,
+    pub(super) rebalances: VecDeque<RebalanceInfo>,
 }
 
 impl ClassicGroup {
@@ -108,7 +108,7 @@ impl ClassicGroup {
     pub fn new(id: Arc<str>) -> ClassicGroup {
         ClassicGroup {
             id,
-            state: GroupState::Empty,
+            state: ClassicGroupState::Empty,
             was_empty: false,
             state_since_ms: None,
             generation: 0,
@@ -117,20 +117,20 @@ impl ClassicGroup {
             leader: None,
             members: BTreeMap::new(),
             static_members: BTreeMap::new(),
-            pending: BTreeMap::new(),
+            pending_members: BTreeMap::new(),
             pending_sync: BTreeSet::new(),
             has_new_member: false,
             initial_delay_left_ms: 0,
-            subscribed: None,
+            subscribed_topics: None,
             join_due: None,
             sync_due: None,
-            due: BTreeSet::new(),
+            timers: BTreeSet::new(),
             rebalances: VecDeque::new(),
         }
     }
 
     /// The group of a loaded generation: its members' sessions start now.
-    pub fn load(id: Arc<str>, metadata: &GroupMetadata, now: Instant) -> ClassicGroup {
+    pub fn load(id: Arc<str>, metadata: &ClassicGroupMetadata, now: Instant) -> ClassicGroup {
         let mut group = ClassicGroup::new(id);
         let protocol = metadata.protocol.clone().unwrap_or_else(|| Arc::from(""));
         group.state_since_ms = metadata.state_since_ms;
@@ -146,8 +146,8 @@ impl ClassicGroup {
             group.members.insert(Arc::clone(&id), member_from_metadata(member, &protocol));
             group.renew_session(&id, now);
         }
-        group.state = if group.members.is_empty() { GroupState::Empty } else { GroupState::Stable };
-        group.subscribed = group.read_subscriptions();
+        group.state = if group.members.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable };
+        group.subscribed_topics = group.read_subscriptions();
         group
     }
 
@@ -156,7 +156,7 @@ impl ClassicGroup {
         &self.id
     }
 
-    pub fn state(&self) -> GroupState {
+    pub fn state(&self) -> ClassicGroupState {
         self.state
     }
 
@@ -185,22 +185,22 @@ impl ClassicGroup {
     }
 
     /// The last rebalances, the latest last.
-    pub fn rebalances(&self) -> impl Iterator<Item = &Rebalance> {
+    pub fn rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
         self.rebalances.iter()
     }
 
     /// The latest time at which its current state ends.
     pub fn state_ends_at(&self) -> Option<Instant> {
         match self.state {
-            GroupState::PreparingRebalance => self.join_due.as_ref().map(|(at, _)| *at),
-            GroupState::CompletingRebalance => self.sync_due,
-            GroupState::Empty | GroupState::Stable => None,
+            ClassicGroupState::PreparingRebalance => self.join_due.as_ref().map(|(at, _)| *at),
+            ClassicGroupState::CompletingRebalance => self.sync_due,
+            ClassicGroupState::Empty | ClassicGroupState::Stable => None,
         }
     }
 
     /// When its next timer expires.
     pub fn next_due(&self) -> Option<Instant> {
-        self.due.first().map(|(at, _)| *at)
+        self.timers.first().map(|(at, _)| *at)
     }
 
     /// Since when it has been in its state, in milliseconds of wall time.
@@ -211,7 +211,7 @@ impl ClassicGroup {
     /// Whether its members are consumers that read a topic. `true` too if they are consumers and their subscriptions
     /// cannot be read.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        match &self.subscribed {
+        match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
             None => self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE) && !self.members.is_empty(),
         }
@@ -219,12 +219,12 @@ impl ClassicGroup {
 
     /// Whether no client has a member id that it has not used yet.
     pub fn has_no_pending_members(&self) -> bool {
-        self.pending.is_empty()
+        self.pending_members.is_empty()
     }
 
     /// The topics that its consumers read, if that is known.
-    pub fn subscribed(&self) -> Option<&BTreeSet<String>> {
-        self.subscribed.as_ref()
+    pub fn subscribed_topics(&self) -> Option<&BTreeSet<String>> {
+        self.subscribed_topics.as_ref()
     }
 
     /// The group's current state with an assignment, as a record.
@@ -241,7 +241,7 @@ impl ClassicGroup {
             subscription: member.subscription(protocol),
             assignment: assignment.get(&member.id).cloned().unwrap_or_default(),
         };
-        let value = GroupMetadata {
+        let value = ClassicGroupMetadata {
             protocol_type: self.protocol_type.clone().unwrap_or_else(|| Arc::from("")),
             generation: self.generation,
             protocol: self.protocol.clone(),
@@ -261,17 +261,17 @@ impl ClassicGroup {
         self.leader.as_deref() == Some(member)
     }
 
-    pub(super) fn transition_to(&mut self, at: &ClassicGroupEnv, state: GroupState) {
-        self.was_empty = self.state == GroupState::Empty;
+    pub(super) fn transition_to(&mut self, env: &ClassicGroupEnv, state: ClassicGroupState) {
+        self.was_empty = self.state == ClassicGroupState::Empty;
         self.state = state;
-        self.state_since_ms = Some(at.wall_ms);
+        self.state_since_ms = Some(env.wall_ms);
     }
 
-    pub(super) fn record_rebalance(&mut self, at: &ClassicGroupEnv, cause: String) {
+    pub(super) fn record_rebalance(&mut self, env: &ClassicGroupEnv, cause: String) {
         if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
-        self.rebalances.push_back(Rebalance { at: at.now, generation: self.generation, cause });
+        self.rebalances.push_back(RebalanceInfo { at: env.now, generation: self.generation, cause });
     }
 
     /// The longest rebalance timeout of all members, in milliseconds.
@@ -284,7 +284,7 @@ impl ClassicGroup {
         if protocol_type.is_empty() || protocols.is_empty() {
             return false;
         }
-        if self.state == GroupState::Empty {
+        if self.state == ClassicGroupState::Empty {
             return true;
         }
         self.protocol_type.as_deref() == Some(protocol_type)
@@ -331,19 +331,19 @@ impl ClassicGroup {
     /// Whether one more member fits (`group.max.size`); an existing member always does.
     pub(super) fn has_capacity_for(&self, member: &str, max_size: usize) -> bool {
         match self.state {
-            GroupState::Empty => true,
-            GroupState::PreparingRebalance => {
+            ClassicGroupState::Empty => true,
+            ClassicGroupState::PreparingRebalance => {
                 let is_joining = |member: &ClassicGroupMember| member.joining.is_some();
                 self.members.get(member).is_some_and(is_joining)
                     || self.members.values().filter(|member| is_joining(member)).count() < max_size
             }
-            GroupState::CompletingRebalance | GroupState::Stable => {
+            ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
                 self.members.contains_key(member) || self.members.len() < max_size
             }
         }
     }
 
-    pub(super) fn add_member(&mut self, id: &Arc<str>, join: &JoinParams) {
+    pub(super) fn add_member(&mut self, id: &Arc<str>, join: &JoinGroupParams) {
         if self.members.is_empty() {
             self.protocol_type = Some(Arc::clone(&join.protocol_type));
         }
@@ -351,7 +351,7 @@ impl ClassicGroup {
             self.static_members.insert(Arc::clone(instance), Arc::clone(id));
         }
         self.leader.get_or_insert_with(|| Arc::clone(id));
-        self.remove_pending(id);
+        self.remove_pending_member(id);
         self.members.insert(Arc::clone(id), ClassicGroupMember::new(Arc::clone(id), join));
     }
 
@@ -398,49 +398,49 @@ impl ClassicGroup {
         self.cancel_member_timer(id);
         if let Some(member) = self.members.get_mut(id) {
             member.expires_at = Some(at);
-            self.due.insert((at, GroupTimer::Member(Arc::clone(id))));
+            self.timers.insert((at, ClassicGroupTimer::Member(Arc::clone(id))));
         }
     }
 
     /// Cancels a member's timer.
     fn cancel_member_timer(&mut self, id: &str) {
         if let Some(at) = self.members.get_mut(id).and_then(|member| member.expires_at.take()) {
-            self.due.remove(&(at, GroupTimer::Member(Arc::from(id))));
+            self.timers.remove(&(at, ClassicGroupTimer::Member(Arc::from(id))));
         }
     }
 
-    pub(super) fn add_pending(&mut self, id: &Arc<str>, until: Instant) {
-        self.pending.insert(Arc::clone(id), until);
-        self.due.insert((until, GroupTimer::Member(Arc::clone(id))));
+    pub(super) fn add_pending_member(&mut self, id: &Arc<str>, until: Instant) {
+        self.pending_members.insert(Arc::clone(id), until);
+        self.timers.insert((until, ClassicGroupTimer::Member(Arc::clone(id))));
     }
 
-    pub(super) fn remove_pending(&mut self, id: &str) -> bool {
-        let Some(until) = self.pending.remove(id) else { return false };
-        self.due.remove(&(until, GroupTimer::Member(Arc::from(id))));
+    pub(super) fn remove_pending_member(&mut self, id: &str) -> bool {
+        let Some(until) = self.pending_members.remove(id) else { return false };
+        self.timers.remove(&(until, ClassicGroupTimer::Member(Arc::from(id))));
         true
     }
 
-    pub(super) fn set_join_due(&mut self, at: Instant, due: GroupTimer) {
+    pub(super) fn set_join_due(&mut self, at: Instant, due: ClassicGroupTimer) {
         self.clear_join_due();
-        self.due.insert((at, due.clone()));
+        self.timers.insert((at, due.clone()));
         self.join_due = Some((at, due));
     }
 
     pub(super) fn clear_join_due(&mut self) {
         if let Some(due) = self.join_due.take() {
-            self.due.remove(&due);
+            self.timers.remove(&due);
         }
     }
 
     pub(super) fn set_sync_due(&mut self, at: Instant) {
         self.clear_sync_due();
-        self.due.insert((at, GroupTimer::Sync));
+        self.timers.insert((at, ClassicGroupTimer::Sync));
         self.sync_due = Some(at);
     }
 
     pub(super) fn clear_sync_due(&mut self) {
         if let Some(at) = self.sync_due.take() {
-            self.due.remove(&(at, GroupTimer::Sync));
+            self.timers.remove(&(at, ClassicGroupTimer::Sync));
         }
     }
 

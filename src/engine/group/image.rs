@@ -4,7 +4,7 @@
 //! A coordinator has two images: one at the end of the log for decisions, and one at the high watermark for responses.
 
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::record::{CommittedOffset, GroupMetadata, GroupRecord};
+use crate::group::record::{ClassicGroupMetadata, CommittedOffset, GroupRecord};
 use crate::group::share::image::ShareGroupImage;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::prng::fnv_1a;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Offsets by topic and partition.
-pub type Offsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
+pub type CommittedOffsetMap = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
 /// The hash of an assignment's inputs, as stored with a group's epoch. It is never 0, because 0 means none.
 pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
@@ -23,7 +23,7 @@ pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupImage {
     /// Its last generation; `None` if it has only committed offsets (Kafka's simple group).
-    pub metadata: Option<GroupMetadata>,
+    pub metadata: Option<ClassicGroupMetadata>,
     /// The state from its records if it is a consumer group (KIP-848), or was one before a migration.
     pub consumer: ConsumerGroupImage,
     /// The state from its records if it is a share group (KIP-932).
@@ -31,7 +31,7 @@ pub struct GroupImage {
     /// The state from its records if it is a Streams group (KIP-1071).
     pub streams: StreamsGroupImage,
     /// Its committed offsets.
-    pub offsets: Offsets,
+    pub offsets: CommittedOffsetMap,
 }
 
 impl GroupImage {
@@ -41,11 +41,11 @@ impl GroupImage {
 }
 
 /// Group, topic, partition.
-pub type OffsetKey = (Arc<str>, Arc<str>, i32);
+pub type GroupOffsetKey = (Arc<str>, Arc<str>, i32);
 
 /// An offset that was committed in a transaction which has not ended.
 #[derive(Debug, Clone, Eq)]
-struct PendingOffset {
+struct PendingTxnOffset {
     value: CommittedOffset,
     /// The end offset of the append or batch that contains it.
     end: i64,
@@ -54,15 +54,15 @@ struct PendingOffset {
 }
 
 /// Ignores `end`: an active coordinator knows only the end of an append, and a loading one that of each batch.
-impl PartialEq for PendingOffset {
-    fn eq(&self, other: &PendingOffset) -> bool {
+impl PartialEq for PendingTxnOffset {
+    fn eq(&self, other: &PendingTxnOffset) -> bool {
         (&self.value, self.is_superseded) == (&other.value, other.is_superseded)
     }
 }
 
 /// The effect of a batch of the partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ImageChange {
+pub enum GroupImageChange {
     /// Records that are in force.
     Plain(Vec<GroupRecord>),
     /// Records that come into force if the producer's transaction commits.
@@ -86,7 +86,7 @@ pub enum ImageChange {
 pub struct GroupShardImage {
     groups: BTreeMap<Arc<str>, GroupImage>,
     /// By producer.
-    pending: BTreeMap<i64, BTreeMap<OffsetKey, PendingOffset>>,
+    txn_offsets: BTreeMap<i64, BTreeMap<GroupOffsetKey, PendingTxnOffset>>,
 }
 
 impl GroupShardImage {
@@ -100,38 +100,38 @@ impl GroupShardImage {
     }
 
     /// The offsets that were committed in transactions which have not ended.
-    pub fn pending(&self) -> impl Iterator<Item = (&OffsetKey, &CommittedOffset)> {
-        self.pending.values().flatten().map(|(key, offset)| (key, &offset.value))
+    pub fn txn_offsets(&self) -> impl Iterator<Item = (&GroupOffsetKey, &CommittedOffset)> {
+        self.txn_offsets.values().flatten().map(|(key, offset)| (key, &offset.value))
     }
 
     /// Whether an offset of a partition was committed in a transaction that has not ended (KIP-447).
-    pub fn is_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
-        self.pending().any(|(key, _)| (&*key.0, &*key.1, key.2) == (group, topic, partition))
+    pub fn is_offset_unstable(&self, group: &str, topic: &str, partition: i32) -> bool {
+        self.txn_offsets().any(|(key, _)| (&*key.0, &*key.1, key.2) == (group, topic, partition))
     }
 
     /// Whether a group has any such offset.
-    pub fn has_pending(&self, group: &str) -> bool {
-        self.pending().any(|(key, _)| *key.0 == *group)
+    pub fn has_txn_offsets(&self, group: &str) -> bool {
+        self.txn_offsets().any(|(key, _)| *key.0 == *group)
     }
 
     /// Applies the effect of a batch.
-    pub fn apply_change(&mut self, change: &ImageChange) {
+    pub fn apply_change(&mut self, change: &GroupImageChange) {
         match change {
-            ImageChange::Plain(records) => records.iter().for_each(|record| self.apply(record)),
-            ImageChange::InTransaction { producer_id, end, records } => {
-                let pending = self.pending.entry(*producer_id).or_default();
+            GroupImageChange::Plain(records) => records.iter().for_each(|record| self.apply(record)),
+            GroupImageChange::InTransaction { producer_id, end, records } => {
+                let pending = self.txn_offsets.entry(*producer_id).or_default();
                 for record in records {
                     if let GroupRecord::Offset { group, topic, partition, value: Some(value) } = record {
                         let key = (Arc::clone(group), Arc::clone(topic), *partition);
-                        pending.insert(key, PendingOffset { value: value.clone(), end: *end, is_superseded: false });
+                        pending.insert(key, PendingTxnOffset { value: value.clone(), end: *end, is_superseded: false });
                     }
                 }
             }
-            ImageChange::TransactionEnded { producer_id, commits } => {
-                let ended = self.pending.remove(producer_id).unwrap_or_default();
+            GroupImageChange::TransactionEnded { producer_id, commits } => {
+                let ended = self.txn_offsets.remove(producer_id).unwrap_or_default();
                 for (key, offset) in ended.into_iter().filter(|(_, offset)| *commits && !offset.is_superseded) {
                     // Transactions do not end in the order in which they committed offsets.
-                    self.supersede(&key, offset.end);
+                    self.supersede_txn_offsets(&key, offset.end);
                     self.put_offset(&key.0, &key.1, key.2, offset.value);
                 }
             }
@@ -144,26 +144,26 @@ impl GroupShardImage {
     }
 
     /// A commit is in force. Earlier commits of the same offset in open transactions will not come into force.
-    fn supersede(&mut self, key: &OffsetKey, end: i64) {
-        let pending = self.pending.values_mut().filter_map(|pending| pending.get_mut(key));
+    fn supersede_txn_offsets(&mut self, key: &GroupOffsetKey, end: i64) {
+        let pending = self.txn_offsets.values_mut().filter_map(|pending| pending.get_mut(key));
         pending.filter(|offset| offset.end < end).for_each(|offset| offset.is_superseded = true);
     }
 
     /// A tombstone also removes offsets that open transactions have committed.
-    fn remove_pending(&mut self, key: &OffsetKey) {
-        self.pending.values_mut().for_each(|pending| drop(pending.remove(key)));
-        self.pending.retain(|_, pending| !pending.is_empty());
+    fn remove_txn_offsets(&mut self, key: &GroupOffsetKey) {
+        self.txn_offsets.values_mut().for_each(|pending| drop(pending.remove(key)));
+        self.txn_offsets.retain(|_, pending| !pending.is_empty());
     }
 
     /// Applies a record that is in force.
     pub fn apply(&mut self, record: &GroupRecord) {
         if let GroupRecord::Offset { group, topic, partition, value } = record
-            && !self.pending.is_empty()
+            && !self.txn_offsets.is_empty()
         {
             let key = (Arc::clone(group), Arc::clone(topic), *partition);
             match value {
-                Some(_) => self.supersede(&key, i64::MAX),
-                None => self.remove_pending(&key),
+                Some(_) => self.supersede_txn_offsets(&key, i64::MAX),
+                None => self.remove_txn_offsets(&key),
             }
         }
         match record {
@@ -259,18 +259,22 @@ mod tests {
         };
         image.apply(&offset("t", 0, Some(1)));
         let records = vec![offset("t", 0, Some(10)), offset("t", 1, Some(11)), offset("t", 2, Some(12))];
-        let in_transaction = |producer_id, end, records| ImageChange::InTransaction { producer_id, end, records };
+        let in_transaction = |producer_id, end, records| GroupImageChange::InTransaction { producer_id, end, records };
         image.apply_change(&in_transaction(7, 4, records));
         image.apply_change(&in_transaction(8, 5, vec![offset("t", 3, Some(13))]));
-        assert!(image.is_unstable("g", "t", 0) && !image.is_unstable("g", "t", 9) && image.has_pending("g"));
+        assert!(
+            image.is_offset_unstable("g", "t", 0)
+                && !image.is_offset_unstable("g", "t", 9)
+                && image.has_txn_offsets("g")
+        );
         assert_eq!((committed(&image, 0), committed(&image, 1)), (Some(1), None));
         image.apply(&offset("t", 1, Some(5)));
         image.apply(&offset("t", 2, None));
-        assert!(image.is_unstable("g", "t", 1) && !image.is_unstable("g", "t", 2), "a tombstone ends it");
-        image.apply_change(&ImageChange::TransactionEnded { producer_id: 7, commits: true });
+        assert!(image.is_offset_unstable("g", "t", 1) && !image.is_offset_unstable("g", "t", 2), "a tombstone ends it");
+        image.apply_change(&GroupImageChange::TransactionEnded { producer_id: 7, commits: true });
         assert_eq!([0, 1, 2, 3].map(|partition| committed(&image, partition)), [Some(10), Some(5), None, None]);
-        image.apply_change(&ImageChange::TransactionEnded { producer_id: 8, commits: false });
-        assert!(committed(&image, 3).is_none() && !image.has_pending("g"));
+        image.apply_change(&GroupImageChange::TransactionEnded { producer_id: 8, commits: false });
+        assert!(committed(&image, 3).is_none() && !image.has_txn_offsets("g"));
     }
 
     #[test]
@@ -279,11 +283,11 @@ mod tests {
             let mut image = GroupShardImage::default();
             for (producer_id, end, value) in [(1, 100, 10), (2, 200, 20)] {
                 let records = vec![offset("t", 0, Some(value))];
-                image.apply_change(&ImageChange::InTransaction { producer_id, end, records });
+                image.apply_change(&GroupImageChange::InTransaction { producer_id, end, records });
             }
             for producer_id in [first, second] {
                 let commits = producer_id == 1 || second_commits;
-                image.apply_change(&ImageChange::TransactionEnded { producer_id, commits });
+                image.apply_change(&GroupImageChange::TransactionEnded { producer_id, commits });
             }
             image.group("g").and_then(|group| group.offset("t", 0)).map(|offset| offset.offset)
         };

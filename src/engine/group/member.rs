@@ -7,16 +7,16 @@ use std::sync::Arc;
 
 /// A request that waits for its group, with its version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct WaitingRequest {
+pub struct WaitingGroupRequest {
     pub token: RequestToken,
     pub version: i16,
 }
 
 /// A JoinGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct JoinParams {
+pub struct JoinGroupParams {
     /// The request to answer.
-    pub request: WaitingRequest,
+    pub request: WaitingGroupRequest,
     /// The member's id; empty if it has none yet.
     pub member: Arc<str>,
     /// The id that it gets if it has none yet.
@@ -53,16 +53,16 @@ pub struct ClassicGroupMember {
     /// It waits for its first generation. Its session can expire meanwhile, because it sends no heartbeats.
     pub is_new: bool,
     /// Its waiting JoinGroup request.
-    pub joining: Option<WaitingRequest>,
+    pub joining: Option<WaitingGroupRequest>,
     /// Its waiting SyncGroup request.
-    pub syncing: Option<WaitingRequest>,
+    pub syncing: Option<WaitingGroupRequest>,
     /// When its session expires.
     pub expires_at: Option<Instant>,
 }
 
 impl ClassicGroupMember {
     /// A member that joins for the first time.
-    pub fn new(id: Arc<str>, join: &JoinParams) -> ClassicGroupMember {
+    pub fn new(id: Arc<str>, join: &JoinGroupParams) -> ClassicGroupMember {
         ClassicGroupMember {
             id,
             instance: join.instance.clone(),

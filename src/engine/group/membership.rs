@@ -2,10 +2,10 @@
 //! removal of members whose timers expire.
 
 use crate::coordinator::{CoordinatorContext, DeferredResponse};
-use crate::group::consumer::timers::GroupTimers;
+use crate::group::consumer::timers::GroupRuntimeState;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
-use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
+use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
 use crate::io::{Ctx, RequestToken};
 use crate::observe::GroupEvent;
 use std::sync::Arc;
@@ -46,13 +46,13 @@ impl GroupOutcome {
         token: RequestToken,
         response: impl Into<DeferredResponse>,
     ) -> GroupOutcome {
-        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         GroupOutcome { records, follow_ups, waits_for_earlier: true, ..GroupOutcome::default() }
     }
 }
 
 impl GroupShard {
-    fn timers_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupTimers> {
+    fn timers_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
         match kind {
             GroupKind::Consumer => self.consumers.get_mut(id),
             GroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
@@ -102,7 +102,7 @@ impl GroupShard {
             if self.has_member(kind, id, &member)
                 && let Some(timers) = self.timers_mut(kind, id)
             {
-                timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
+                timers.set_timer(&member, timer, cx.now.plus_millis(RETRY_MS));
             }
         }
         self.reschedule(id);

@@ -32,13 +32,13 @@ pub(crate) mod tests;
 use crate::controller::configs::{GroupTimeouts, consumer_group_timeouts};
 use crate::controller::image::MetadataImage;
 pub use crate::coordinator::partition_for;
-use crate::coordinator::{CoordinatorContext, Coordinators};
+use crate::coordinator::{CoordinatorContext, CoordinatorShards};
 use crate::io::Ctx;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::TxnMarker;
-pub(crate) use outcome::{GroupFollowUp, GroupOutcome};
+pub(crate) use outcome::{GroupOutcome, GroupPostCommit};
 use shard::GroupShard;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ use std::sync::Arc;
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// All coordinators of groups on a broker.
-pub type GroupCoordinators = Coordinators<GroupShard>;
+pub type GroupCoordinators = CoordinatorShards<GroupShard>;
 
 /// The partition of a group, if the topic exists.
 pub fn partition_of(image: &MetadataImage, group: &str) -> Option<PartitionId> {
@@ -78,7 +78,7 @@ impl GroupCoordinators {
     /// The coordinator of a group, once it has all committed state that clients may have seen.
     ///
     /// # Errors
-    /// As [`Coordinators::shard`].
+    /// As [`CoordinatorShards::shard`].
     pub(crate) fn shard_for_read(
         &mut self,
         context: &CoordinatorContext,
@@ -107,7 +107,7 @@ impl GroupCoordinators {
             (Some(group), GroupKind::Consumer) if group.consumer.exists() => return Ok(group),
             (Some(group), GroupKind::Share) if group.share.exists() => return Ok(group),
             (Some(group), GroupKind::Streams) if group.streams.exists() => return Ok(group),
-            (None, _) if shard.group(id).is_none() => "not found",
+            (None, _) if shard.classic_group(id).is_none() => "not found",
             (_, GroupKind::Consumer) => "is not a consumer group",
             (_, GroupKind::Share) => "is not a share group",
             (_, GroupKind::Streams) => "is not a streams group",
@@ -115,7 +115,7 @@ impl GroupCoordinators {
         Err((ErrorCode::GroupIdNotFound, Some(format!("Group {id} {reason}."))))
     }
 
-    /// Ends a producer's transaction in a partition. The result appears in [`shared_state::SharedGroupState::marker_results`].
+    /// Ends a producer's transaction in a partition. The result appears in [`shared_state::CrossShardGroupState::marker_results`].
     ///
     /// # Errors
     /// If the marker cannot be written.
@@ -125,7 +125,7 @@ impl GroupCoordinators {
         context: &mut CoordinatorContext,
         id: PartitionId,
         marker: &TxnMarker,
-        slot: MarkerId,
+        slot: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let written = shard.write_marker(cx, context, marker, slot);

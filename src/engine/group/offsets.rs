@@ -2,7 +2,7 @@
 //! `ClassicGroup.validateOffsetCommit`). The shard executes the decisions.
 
 use crate::controller::image::MetadataImage;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::image::GroupImage;
 use crate::group::record::{CommittedOffset, GroupRecord};
@@ -19,7 +19,7 @@ const MEMBER_EPOCHS_FROM: i16 = 9;
 
 /// The member that commits offsets, as its request identifies it.
 #[derive(Debug, Clone)]
-pub struct Committer {
+pub struct CommittingMember {
     /// The member id; empty for a client outside the group.
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
@@ -41,7 +41,10 @@ pub fn lag(committed: i64, high_watermark: i64) -> u64 {
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `GROUP_ID_NOT_FOUND`, `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID` or `REBALANCE_IN_PROGRESS`.
-pub(super) fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
+pub(super) fn check_classic_commit(
+    group: Option<&ClassicGroup>,
+    committer: &CommittingMember,
+) -> Result<(), ErrorCode> {
     let Some(group) = group else {
         return match committer.generation {
             generation if generation < 0 => Ok(()),
@@ -49,7 +52,7 @@ pub(super) fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Com
             _ => Err(ErrorCode::IllegalGeneration),
         };
     };
-    if committer.generation < 0 && group.state() == GroupState::Empty {
+    if committer.generation < 0 && group.state() == ClassicGroupState::Empty {
         return Ok(());
     }
     if committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some() {
@@ -61,7 +64,7 @@ pub(super) fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Com
         return Err(ErrorCode::UnknownMemberId);
     }
     // The member has joined this generation but has no assignment yet, so it has to rejoin first.
-    if group.state() == GroupState::CompletingRebalance {
+    if group.state() == ClassicGroupState::CompletingRebalance {
         return Err(ErrorCode::RebalanceInProgress);
     }
     Ok(())
@@ -72,12 +75,15 @@ pub(super) fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Com
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub(super) fn check_transactional_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
+pub(super) fn check_transactional_commit(
+    group: Option<&ClassicGroup>,
+    committer: &CommittingMember,
+) -> Result<(), ErrorCode> {
     let is_member = committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some();
     match group {
         None if committer.generation < 0 => Ok(()),
         None => Err(ErrorCode::IllegalGeneration),
-        Some(group) if committer.generation < 0 && group.state() == GroupState::Empty => Ok(()),
+        Some(group) if committer.generation < 0 && group.state() == ClassicGroupState::Empty => Ok(()),
         Some(_) if !is_member => Ok(()),
         Some(group) => {
             group.check_member(&committer.member, committer.instance.as_deref())?;
@@ -91,7 +97,7 @@ pub(super) fn check_transactional_commit(group: Option<&ClassicGroup>, committer
 /// # Errors
 /// `NON_EMPTY_GROUP` (for the whole request) or `GROUP_SUBSCRIBED_TO_TOPIC`.
 pub fn validate_offset_delete(group: &ClassicGroup, topic: &str) -> Result<(), ErrorCode> {
-    if group.state() == GroupState::Empty {
+    if group.state() == ClassicGroupState::Empty {
         return Ok(());
     }
     if group.protocol_type().is_none_or(|kind| **kind != *CONSUMER_PROTOCOL_TYPE) {
@@ -107,7 +113,7 @@ pub fn has_mismatched_topic_id(image: &MetadataImage, topic: &str, offset: &Comm
 }
 
 /// The tombstone of an offset.
-pub fn tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRecord {
+pub fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRecord {
     GroupRecord::Offset { group: Arc::clone(group), topic: Arc::clone(topic), partition, value: None }
 }
 
@@ -115,7 +121,7 @@ pub fn tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> GroupRec
 pub fn tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupRecord> {
     let offsets = image.into_iter().flat_map(|image| &image.offsets);
     let mut records: Vec<GroupRecord> = offsets
-        .flat_map(|(topic, partitions)| partitions.keys().map(|partition| tombstone(group, topic, *partition)))
+        .flat_map(|(topic, partitions)| partitions.keys().map(|partition| offset_tombstone(group, topic, *partition)))
         .collect();
     let consumer = image.map(|image| &image.consumer).filter(|consumer| consumer.exists());
     let of_consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
@@ -138,11 +144,11 @@ pub fn tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupReco
 /// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
 pub(super) fn check_consumer_commit(
     group: &ConsumerGroupImage,
-    committer: &Committer,
+    committer: &CommittingMember,
     is_transactional: bool,
     mut partitions: impl Iterator<Item = (TopicId, i32)>,
 ) -> Result<(), ErrorCode> {
-    if committer.generation < 0 && group.size() == 0 {
+    if committer.generation < 0 && group.member_count() == 0 {
         return Ok(());
     }
     let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
@@ -175,7 +181,7 @@ pub(super) fn check_consumer_commit(
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
 pub(super) fn check_streams_commit(
     group: &StreamsGroupImage,
-    committer: &Committer,
+    committer: &CommittingMember,
     is_transactional: bool,
 ) -> Result<(), ErrorCode> {
     let is_anonymous = committer.generation < 0 && committer.member.is_empty() && committer.instance.is_none();
@@ -183,7 +189,7 @@ pub(super) fn check_streams_commit(
         return Ok(());
     }
     group.member(&committer.member).ok_or(ErrorCode::UnknownMemberId)?;
-    match committer.generation == group.current(&committer.member).epoch {
+    match committer.generation == group.current_assignment(&committer.member).epoch {
         true => Ok(()),
         false => Err(if is_transactional { ErrorCode::IllegalGeneration } else { ErrorCode::StaleMemberEpoch }),
     }
@@ -204,7 +210,7 @@ pub fn validate_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> R
         (group.consumer.member_epoch(member), found.classic.is_some())
     } else if group.streams.exists() {
         group.streams.member(member).ok_or(ErrorCode::UnknownMemberId)?;
-        (group.streams.current(member).epoch, false)
+        (group.streams.current_assignment(member).epoch, false)
     } else {
         return Ok(());
     };
@@ -233,8 +239,8 @@ pub fn expired_consumer_tombstones(
     let all = || image.offsets.iter().flat_map(|(topic, of)| of.iter().map(move |(number, at)| (topic, *number, at)));
     let (expired, left): (Vec<_>, Vec<_>) = all().partition(|(topic, _, offset)| is_expired(topic, offset));
     let mut records: Vec<GroupRecord> =
-        expired.into_iter().map(|(topic, number, _)| tombstone(group, topic, number)).collect();
-    if left.is_empty() && image.consumer.size() == 0 && image.streams.members().len() == 0 {
+        expired.into_iter().map(|(topic, number, _)| offset_tombstone(group, topic, number)).collect();
+    if left.is_empty() && image.consumer.member_count() == 0 && image.streams.members().len() == 0 {
         let of_streams = |record| GroupRecord::Streams { group: Arc::clone(group), record };
         let streams = Some(&image.streams).filter(|streams| streams.exists()).map(StreamsGroupImage::tombstones);
         records.extend(streams.unwrap_or_default().into_iter().map(of_streams));
@@ -264,9 +270,10 @@ pub fn expired_classic_tombstones(
         };
         match (group.state(), group.protocol_type()) {
             (_, None) => is_due(offset.committed_at_ms),
-            (GroupState::Empty, Some(_)) => is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms)),
-            (GroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
-                group.subscribed().is_some_and(|topics| !topics.contains(topic)) && is_due(offset.committed_at_ms)
+            (ClassicGroupState::Empty, Some(_)) => is_due(group.state_since_ms().unwrap_or(offset.committed_at_ms)),
+            (ClassicGroupState::Stable, Some(kind)) if **kind == *CONSUMER_PROTOCOL_TYPE => {
+                group.subscribed_topics().is_some_and(|topics| !topics.contains(topic))
+                    && is_due(offset.committed_at_ms)
             }
             _ => false,
         }
@@ -276,13 +283,13 @@ pub fn expired_classic_tombstones(
     for (topic, partitions) in image.into_iter().flat_map(|image| &image.offsets) {
         for (partition, offset) in partitions {
             if is_expired(topic, offset) {
-                records.push(tombstone(group.id(), topic, *partition));
+                records.push(offset_tombstone(group.id(), topic, *partition));
             } else {
                 is_any_left = true;
             }
         }
     }
-    if !is_any_left && group.state() == GroupState::Empty && group.has_no_pending_members() {
+    if !is_any_left && group.state() == ClassicGroupState::Empty && group.has_no_pending_members() {
         records.push(GroupRecord::Group { group: Arc::clone(group.id()), value: None });
     }
     records

@@ -6,9 +6,9 @@ use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
 use crate::io::RequestToken;
 use crate::observe::GroupEvent;
-use crate::share::state_client::ShareOperation;
+use crate::share::state_client::MultiShareStateOp;
 use crate::time::Instant;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use bytes::Bytes;
 use kafkarium_protocol::codec::Response;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ pub struct ClassicGroupEnv<'a> {
 
 /// What happens when records are committed, or their write fails.
 #[derive(Debug, Clone, PartialEq)]
-pub enum GroupFollowUp {
+pub enum GroupPostCommit {
     /// Sends a response: this one, or one with the error of the write.
     Respond {
         token: RequestToken,
@@ -53,9 +53,9 @@ pub enum GroupFollowUp {
         response: DeferredResponse,
     },
     /// Starts work on the states of a share group.
-    ShareWork(Box<ShareOperation>),
+    ShareWork(Box<MultiShareStateOp>),
     /// The result of a transaction marker is known.
-    MarkerWritten(MarkerId),
+    MarkerWritten(TxnMarkerId),
     /// A group of a DeleteGroups request is deleted.
     GroupDeleted {
         request: u64,
@@ -74,7 +74,7 @@ pub struct GroupOutcome {
     /// The producer and epoch of the transaction that contains the records, if there is one.
     pub producer: Option<(i64, i16)>,
     /// What follows when the records are committed; at once if there are none.
-    pub follow_ups: Vec<GroupFollowUp>,
+    pub follow_ups: Vec<GroupPostCommit>,
     /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their responses contain.
     pub waits_for_earlier: bool,
     /// The events to emit.

@@ -5,10 +5,10 @@
 //! gets one response. Of two clients with the same `group.instance.id` the earlier one is fenced.
 
 use crate::coordinator::DeferredResponse;
-use crate::group::classic::{ClassicGroup, GroupState, GroupTimer};
-use crate::group::member::{JoinParams, WaitingRequest};
-use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
-use crate::group::responses::{self, JoinResult, join_error_response};
+use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
+use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
+use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
+use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::io::RequestToken;
 use crate::observe::GroupEvent;
 use bytes::Bytes;
@@ -30,7 +30,7 @@ const MIN_STATIC_REJOIN_WAIT_MS: u64 = 100;
 
 impl ClassicGroup {
     /// Handles a JoinGroup. The group exists, or was just created.
-    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinParams, out: &mut GroupOutcome) {
+    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinGroupParams, out: &mut GroupOutcome) {
         let reject = |out: &mut GroupOutcome, member: &str, error: ErrorCode| {
             out.respond(join.request.token, join_error_response(join.request, member, error));
         };
@@ -42,9 +42,9 @@ impl ClassicGroup {
             return reject(out, &join.member, ErrorCode::InconsistentGroupProtocol);
         }
         if join.member.is_empty() {
-            return self.join_new(env, &join, out);
+            return self.join_new_member(env, &join, out);
         }
-        if self.pending.contains_key(&join.member) {
+        if self.pending_members.contains_key(&join.member) {
             let id = Arc::clone(&join.member);
             return self.add_and_rebalance(env, &id, &join, out);
         }
@@ -54,7 +54,7 @@ impl ClassicGroup {
         self.rejoin(env, &join, out);
     }
 
-    fn join_new(&mut self, env: &ClassicGroupEnv, join: &JoinParams, out: &mut GroupOutcome) {
+    fn join_new_member(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOutcome) {
         let id = Arc::clone(&join.new_member);
         match &join.instance {
             Some(instance) => match self.static_members.get(instance).cloned() {
@@ -62,7 +62,7 @@ impl ClassicGroup {
                 None => self.add_and_rebalance(env, &id, join, out),
             },
             None if join.request.version >= MEMBER_ID_REQUIRED_FROM => {
-                self.add_pending(&id, env.now.plus_millis(join.session_timeout_ms));
+                self.add_pending_member(&id, env.now.plus_millis(join.session_timeout_ms));
                 out.respond(join.request.token, join_error_response(join.request, &id, ErrorCode::MemberIdRequired));
             }
             None => self.add_and_rebalance(env, &id, join, out),
@@ -70,36 +70,42 @@ impl ClassicGroup {
     }
 
     /// A known member joins again.
-    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinParams, out: &mut GroupOutcome) {
+    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOutcome) {
         let member = &self.members[&join.member];
         let is_same = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
-            GroupState::Empty => {
+            ClassicGroupState::Empty => {
                 let error = ErrorCode::UnknownMemberId;
                 out.respond(join.request.token, join_error_response(join.request, &join.member, error));
             }
-            GroupState::PreparingRebalance => self.update_and_rebalance(env, join, String::new(), out),
+            ClassicGroupState::PreparingRebalance => self.update_and_rebalance(env, join, String::new(), out),
             // It may not have received the response to its first JoinGroup.
-            GroupState::CompletingRebalance if is_same => {
+            ClassicGroupState::CompletingRebalance if is_same => {
                 out.respond(join.request.token, self.join_response(join.request, &join.member, false));
             }
-            GroupState::Stable if is_same && !self.is_leader(&join.member) => {
+            ClassicGroupState::Stable if is_same && !self.is_leader(&join.member) => {
                 out.respond(join.request.token, self.join_response(join.request, &join.member, false));
             }
-            GroupState::Stable if self.is_leader(&join.member) => {
+            ClassicGroupState::Stable if self.is_leader(&join.member) => {
                 let cause = format!("the leader {} joined again; its reason: {reason}", join.member);
                 self.update_and_rebalance(env, join, cause, out);
             }
-            GroupState::CompletingRebalance | GroupState::Stable => {
+            ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
                 let cause = format!("{} subscribes to something else; its reason: {reason}", join.member);
                 self.update_and_rebalance(env, join, cause, out);
             }
         }
     }
 
-    fn add_and_rebalance(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, join: &JoinParams, out: &mut GroupOutcome) {
-        if self.state == GroupState::PreparingRebalance && self.was_empty {
+    fn add_and_rebalance(
+        &mut self,
+        env: &ClassicGroupEnv,
+        id: &Arc<str>,
+        join: &JoinGroupParams,
+        out: &mut GroupOutcome,
+    ) {
+        if self.state == ClassicGroupState::PreparingRebalance && self.was_empty {
             self.has_new_member = true;
         }
         self.add_member(id, join);
@@ -110,7 +116,7 @@ impl ClassicGroup {
     fn update_and_rebalance(
         &mut self,
         env: &ClassicGroupEnv,
-        join: &JoinParams,
+        join: &JoinGroupParams,
         cause: String,
         out: &mut GroupOutcome,
     ) {
@@ -119,7 +125,7 @@ impl ClassicGroup {
     }
 
     /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
-    fn update_member(&mut self, id: &Arc<str>, join: &JoinParams, out: &mut GroupOutcome) {
+    fn update_member(&mut self, id: &Arc<str>, join: &JoinGroupParams, out: &mut GroupOutcome) {
         let Some(member) = self.members.get_mut(id) else { return };
         member.protocols.clone_from(&join.protocols);
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
@@ -134,12 +140,12 @@ impl ClassicGroup {
         &mut self,
         env: &ClassicGroupEnv,
         old: &Arc<str>,
-        join: &JoinParams,
+        join: &JoinGroupParams,
         out: &mut GroupOutcome,
     ) {
         let new = Arc::clone(&join.new_member);
         let old_leader = self.leader.clone().unwrap_or_else(|| Arc::from(""));
-        self.fence(old, out);
+        self.fence_static_member(old, out);
         self.change_member_id(old, &new);
         if let Some(member) = self.members.get_mut(&new) {
             // It is not new: while its JoinGroup waits, its session cannot expire.
@@ -149,7 +155,7 @@ impl ClassicGroup {
         self.update_member(&new, join, out);
         let reason = join.reason.as_deref().unwrap_or("not given");
         match self.state {
-            GroupState::Stable if self.protocol.is_some() && self.protocol == self.choose_protocol() => {
+            ClassicGroupState::Stable if self.protocol.is_some() && self.protocol == self.choose_protocol() => {
                 let can_skip = join.request.version >= SKIPS_ASSIGNMENT_FROM;
                 let response = if can_skip {
                     self.join_response(join.request, &new, self.is_leader(&new))
@@ -159,7 +165,7 @@ impl ClassicGroup {
                 };
                 out.records.push(self.to_record(&self.assignment()));
                 let (group, old) = (Arc::clone(&self.id), Arc::clone(old));
-                out.follow_ups.push(GroupFollowUp::StaticMemberReplaced {
+                out.follow_ups.push(GroupPostCommit::StaticMemberReplaced {
                     group,
                     old,
                     new,
@@ -167,21 +173,21 @@ impl ClassicGroup {
                     response: response.into(),
                 });
             }
-            GroupState::Stable => {
+            ClassicGroupState::Stable => {
                 let cause = format!("static member {new} speaks other protocols; its reason: {reason}");
                 self.rebalance_or_complete(env, cause, out);
             }
             // The leader may already be computing an assignment for the old id.
-            GroupState::CompletingRebalance => {
+            ClassicGroupState::CompletingRebalance => {
                 let cause = format!("static member {new} came back; its reason: {reason}");
                 self.prepare_rebalance(env, cause, out);
             }
-            GroupState::PreparingRebalance | GroupState::Empty => self.maybe_complete_join(env, out),
+            ClassicGroupState::PreparingRebalance | ClassicGroupState::Empty => self.maybe_complete_join(env, out),
         }
     }
 
-    /// Answers the waiting requests of a static member that another client has replaced.
-    fn fence(&mut self, old: &Arc<str>, out: &mut GroupOutcome) {
+    /// Fails the waiting requests of a static member that another client has replaced.
+    fn fence_static_member(&mut self, old: &Arc<str>, out: &mut GroupOutcome) {
         let Some(member) = self.members.get_mut(old) else { return };
         if let Some(request) = member.joining.take() {
             out.respond(request.token, join_error_response(request, old, ErrorCode::FencedInstanceId));
@@ -222,7 +228,7 @@ impl ClassicGroup {
     }
 
     pub(super) fn rebalance_or_complete(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
-        if self.state == GroupState::PreparingRebalance {
+        if self.state == ClassicGroupState::PreparingRebalance {
             self.maybe_complete_join(env, out);
         } else {
             self.prepare_rebalance(env, cause, out);
@@ -231,17 +237,17 @@ impl ClassicGroup {
 
     /// Starts a rebalance: all members have to rejoin.
     pub(super) fn prepare_rebalance(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
-        if self.state == GroupState::CompletingRebalance {
+        if self.state == ClassicGroupState::CompletingRebalance {
             self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
         self.clear_sync_due();
-        let is_first = self.state == GroupState::Empty;
+        let is_first = self.state == ClassicGroupState::Empty;
         if is_first {
             let delay_ms = env.config.group_initial_rebalance_delay_ms;
             self.initial_delay_left_ms = self.rebalance_timeout_ms().saturating_sub(delay_ms);
-            self.set_join_due(env.now.plus_millis(delay_ms), GroupTimer::InitialDelay);
+            self.set_join_due(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         }
-        self.transition_to(env, GroupState::PreparingRebalance);
+        self.transition_to(env, ClassicGroupState::PreparingRebalance);
         let (group, generation) = (self.id.to_string(), self.generation);
         out.events.push(GroupEvent::Rebalancing { group, generation, cause: cause.clone() });
         self.record_rebalance(env, cause);
@@ -251,7 +257,7 @@ impl ClassicGroup {
     }
 
     fn has_all_joined(&self) -> bool {
-        self.pending.is_empty() && self.members.values().all(|member| member.joining.is_some())
+        self.pending_members.is_empty() && self.members.values().all(|member| member.joining.is_some())
     }
 
     fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
@@ -259,13 +265,13 @@ impl ClassicGroup {
         if self.has_all_joined() {
             self.complete_join(env, out);
         } else {
-            self.set_join_due(env.now.plus_millis(self.rebalance_timeout_ms()), GroupTimer::Join);
+            self.set_join_due(env.now.plus_millis(self.rebalance_timeout_ms()), ClassicGroupTimer::Join);
         }
     }
 
     /// Ends the wait for members if all have joined. A new group still waits for its initial delay.
     pub(super) fn maybe_complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
-        if self.state == GroupState::PreparingRebalance && !self.was_empty && self.has_all_joined() {
+        if self.state == ClassicGroupState::PreparingRebalance && !self.was_empty && self.has_all_joined() {
             self.complete_join(env, out);
         }
     }
@@ -276,7 +282,7 @@ impl ClassicGroup {
             self.has_new_member = false;
             let delay_ms = env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
             self.initial_delay_left_ms = self.initial_delay_left_ms.saturating_sub(delay_ms);
-            self.set_join_due(env.now.plus_millis(delay_ms), GroupTimer::InitialDelay);
+            self.set_join_due(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         } else {
             self.complete_join(env, out);
         }
@@ -294,7 +300,7 @@ impl ClassicGroup {
         if !self.elect_leader() && !self.members.is_empty() {
             // Only static members are left and none has joined: waits until they join or their sessions expire.
             let pause_ms = self.rebalance_timeout_ms().max(MIN_STATIC_REJOIN_WAIT_MS);
-            self.set_join_due(env.now.plus_millis(pause_ms), GroupTimer::Join);
+            self.set_join_due(env.now.plus_millis(pause_ms), ClassicGroupTimer::Join);
             return;
         }
         self.generation += 1;
@@ -302,15 +308,15 @@ impl ClassicGroup {
         self.has_new_member = false;
         if self.members.is_empty() {
             self.protocol = None;
-            self.subscribed = None;
-            self.transition_to(env, GroupState::Empty);
+            self.subscribed_topics = None;
+            self.transition_to(env, ClassicGroupState::Empty);
             out.records.push(self.to_record(&BTreeMap::new()));
             out.events.push(GroupEvent::Empty { group: self.id.to_string(), generation: self.generation });
             return;
         }
         self.protocol = self.choose_protocol();
-        self.subscribed = self.read_subscriptions();
-        self.transition_to(env, GroupState::CompletingRebalance);
+        self.subscribed_topics = self.read_subscriptions();
+        self.transition_to(env, ClassicGroupState::CompletingRebalance);
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             if let Some(request) = self.members.get_mut(&id).and_then(|member| member.joining.take()) {
@@ -338,23 +344,23 @@ impl ClassicGroup {
     }
 
     /// The JoinGroup response with the current generation.
-    fn join_response(&self, request: WaitingRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
+    fn join_response(&self, request: WaitingGroupRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
         let members = if self.is_leader(member) { self.members_for_leader(request.version) } else { Vec::new() };
-        let result = JoinResult { member, leader, members, skip_assignment, ..self.generation_result() };
+        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.generation_result() };
         responses::join_response(request, result)
     }
 
-    fn join_response_with_leader(&self, request: WaitingRequest, member: &str, leader: &str) -> JoinGroupResponse {
-        responses::join_response(request, JoinResult { member, leader, ..self.generation_result() })
+    fn join_response_with_leader(&self, request: WaitingGroupRequest, member: &str, leader: &str) -> JoinGroupResponse {
+        responses::join_response(request, JoinGroupResult { member, leader, ..self.generation_result() })
     }
 
-    fn generation_result(&self) -> JoinResult<'_> {
-        JoinResult {
+    fn generation_result(&self) -> JoinGroupResult<'_> {
+        JoinGroupResult {
             generation: self.generation,
             protocol_type: self.protocol_type.as_deref(),
             protocol: self.protocol.as_deref(),
-            ..JoinResult::default()
+            ..JoinGroupResult::default()
         }
     }
 }

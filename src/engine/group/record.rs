@@ -6,10 +6,10 @@
 //! Kafka 4: offsets in version 4 (1 if they have their own expiry time), groups in version 3. All versions are read. An
 //! unknown type is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_legacy_string, put_string, put_varint};
-use crate::group::consumer::record::ConsumerRecord;
+use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_legacy_string, put_string, put_varint};
+use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::share::record::ShareGroupRecord;
-use crate::group::streams::record::StreamsRecord;
+use crate::group::streams::record::StreamsGroupRecord;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
@@ -43,14 +43,14 @@ pub enum GroupRecord {
     Group {
         group: Arc<str>,
         /// Its generation.
-        value: Option<GroupMetadata>,
+        value: Option<ClassicGroupMetadata>,
     },
     /// A record of a share group (KIP-932).
     Share { group: Arc<str>, record: ShareGroupRecord },
     /// A record of a consumer group (KIP-848).
-    Consumer { group: Arc<str>, record: ConsumerRecord },
+    Consumer { group: Arc<str>, record: ConsumerGroupRecord },
     /// A record of a Streams group (KIP-1071).
-    Streams { group: Arc<str>, record: StreamsRecord },
+    Streams { group: Arc<str>, record: StreamsGroupRecord },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +72,7 @@ pub struct CommittedOffset {
 
 /// A generation of a classic group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupMetadata {
+pub struct ClassicGroupMetadata {
     /// The protocol type, such as `consumer`; empty before the first member.
     pub protocol_type: Arc<str>,
     /// Its number.
@@ -150,7 +150,7 @@ impl GroupRecord {
     /// # Errors
     /// If the bytes do not match their type and version.
     pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, MalformedRecordError> {
-        let mut key = FieldReader::for_key(key);
+        let mut key = RecordFieldReader::for_key(key);
         let kind = key.int16()?;
         if OFFSET_KEYS.contains(&kind) {
             let (group, topic, partition) = (key.string()?, key.string()?, key.int32()?);
@@ -166,16 +166,16 @@ impl GroupRecord {
             let record = ShareGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Share { group, record }));
         }
-        if StreamsRecord::KINDS.contains(&kind) {
+        if StreamsGroupRecord::KINDS.contains(&kind) {
             let group = key.string()?;
-            let record = StreamsRecord::read(kind, &mut key, value)?;
+            let record = StreamsGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Streams { group, record }));
         }
-        if !ConsumerRecord::KINDS.contains(&kind) {
+        if !ConsumerGroupRecord::KINDS.contains(&kind) {
             return Ok(None);
         }
         let group = key.string()?;
-        let record = ConsumerRecord::read(kind, &mut key, value)?;
+        let record = ConsumerGroupRecord::read(kind, &mut key, value)?;
         Ok(Some(GroupRecord::Consumer { group, record }))
     }
 }
@@ -208,7 +208,7 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
 }
 
 fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
-    let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+    let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let offset = from.int64()?;
     let leader_epoch = if version >= 3 { from.int32()? } else { -1 };
     let metadata = from.string()?;
@@ -224,7 +224,7 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
     Ok(CommittedOffset { offset, leader_epoch, metadata, committed_at_ms, expires_at_ms, topic_id })
 }
 
-fn write_group(value: &GroupMetadata) -> Bytes {
+fn write_group(value: &ClassicGroupMetadata) -> Bytes {
     let mut to = BytesMut::with_capacity(64 + value.members.len() * 128);
     to.put_i16(GROUP_VALUE_VERSION);
     put_legacy_string(&mut to, &value.protocol_type);
@@ -248,8 +248,8 @@ fn write_group(value: &GroupMetadata) -> Bytes {
     to.freeze()
 }
 
-fn read_group(bytes: &[u8]) -> Result<GroupMetadata, MalformedRecordError> {
-    let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError> {
+    let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let protocol_type = from.string()?;
     let generation = from.int32()?;
     let protocol = from.nullable_string()?;
@@ -261,10 +261,10 @@ fn read_group(bytes: &[u8]) -> Result<GroupMetadata, MalformedRecordError> {
     for _ in 0..count {
         members.push(read_member(version, &mut from)?);
     }
-    Ok(GroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
+    Ok(ClassicGroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
 }
 
-fn read_member(version: i16, from: &mut FieldReader) -> Result<MemberMetadata, MalformedRecordError> {
+fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<MemberMetadata, MalformedRecordError> {
     let member = from.string()?;
     let instance = if version >= 3 { from.nullable_string()? } else { None };
     let (client_id, client_host) = (from.string()?, from.string()?);
@@ -324,7 +324,7 @@ mod tests {
             subscription: Bytes::from_static(&[0, 1]),
             assignment: Bytes::from_static(&[2]),
         };
-        let value = GroupMetadata {
+        let value = ClassicGroupMetadata {
             protocol_type: Arc::from("consumer"),
             generation: 7,
             protocol: Some(Arc::from("range")),

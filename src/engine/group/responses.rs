@@ -1,7 +1,7 @@
 //! The responses to requests that may have to wait, for each version, and their errors.
 
-use crate::coordinator::SetError;
-use crate::group::member::WaitingRequest;
+use crate::coordinator::SetResponseError;
+use crate::group::member::WaitingGroupRequest;
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{
@@ -25,7 +25,7 @@ pub fn client_host(header: &RequestHeader) -> Arc<str> {
 
 /// A generation, as a JoinGroup response describes it to a member.
 #[derive(Debug, Clone, Default)]
-pub struct JoinResult<'a> {
+pub struct JoinGroupResult<'a> {
     /// Its number.
     pub generation: i32,
     /// The group's protocol type, such as `consumer`.
@@ -43,7 +43,7 @@ pub struct JoinResult<'a> {
 }
 
 /// The response to a JoinGroup that succeeds.
-pub fn join_response(request: WaitingRequest, result: JoinResult) -> JoinGroupResponse {
+pub fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> JoinGroupResponse {
     let mut response = JoinGroupResponse::default()
         .with_generation_id(result.generation)
         .with_protocol_name(result.protocol.map(text))
@@ -62,7 +62,7 @@ pub fn join_response(request: WaitingRequest, result: JoinResult) -> JoinGroupRe
 }
 
 /// The response to a JoinGroup that fails.
-pub fn join_error_response(request: WaitingRequest, member: &str, error: ErrorCode) -> Response {
+pub fn join_error_response(request: WaitingGroupRequest, member: &str, error: ErrorCode) -> Response {
     let mut response = JoinGroupResponse::default().with_error_code(error.code()).with_member_id(text(member));
     response.protocol_name = (request.version < NULL_PROTOCOL_FROM).then(StrBytes::default);
     Response::JoinGroup(response)
@@ -84,7 +84,7 @@ pub fn sync_response(
     response
 }
 
-impl SetError for OffsetCommitResponse {
+impl SetResponseError for OffsetCommitResponse {
     fn set_error(&mut self, error: ErrorCode) {
         let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         for partition in partitions.filter(|partition| partition.error_code == 0) {
@@ -93,7 +93,7 @@ impl SetError for OffsetCommitResponse {
     }
 }
 
-impl SetError for TxnOffsetCommitResponse {
+impl SetResponseError for TxnOffsetCommitResponse {
     fn set_error(&mut self, error: ErrorCode) {
         let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         for partition in partitions.filter(|partition| partition.error_code == 0) {
@@ -102,7 +102,7 @@ impl SetError for TxnOffsetCommitResponse {
     }
 }
 
-impl SetError for JoinGroupResponse {
+impl SetResponseError for JoinGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.member_id = StrBytes::default();
@@ -110,38 +110,38 @@ impl SetError for JoinGroupResponse {
     }
 }
 
-impl SetError for LeaveGroupResponse {
+impl SetResponseError for LeaveGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
     }
 }
 
-impl SetError for SyncGroupResponse {
+impl SetResponseError for SyncGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.assignment = Bytes::new();
     }
 }
 
-impl SetError for ConsumerGroupHeartbeatResponse {
+impl SetResponseError for ConsumerGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = ConsumerGroupHeartbeatResponse::default().with_error_code(error.code());
     }
 }
 
-impl SetError for ShareGroupHeartbeatResponse {
+impl SetResponseError for ShareGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = ShareGroupHeartbeatResponse::default().with_error_code(error.code());
     }
 }
 
-impl SetError for StreamsGroupHeartbeatResponse {
+impl SetResponseError for StreamsGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = StreamsGroupHeartbeatResponse { error_code: error.code(), ..Default::default() };
     }
 }
 
-impl SetError for OffsetDeleteResponse {
+impl SetResponseError for OffsetDeleteResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.topics.clear();

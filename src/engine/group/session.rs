@@ -3,9 +3,9 @@
 //!
 //! Invariant: an assignment is returned only when it is committed, so a later coordinator has the same one.
 
-use crate::group::classic::{ClassicGroup, GroupState, GroupTimer};
-use crate::group::member::WaitingRequest;
-use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
+use crate::group::member::WaitingGroupRequest;
+use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
 use crate::group::responses::{self, join_error_response};
 use crate::observe::GroupEvent;
 use crate::time::format_duration;
@@ -17,9 +17,9 @@ use std::sync::Arc;
 
 /// A SyncGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SyncParams {
+pub struct SyncGroupParams {
     /// The request to answer.
-    pub request: WaitingRequest,
+    pub request: WaitingGroupRequest,
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
@@ -34,7 +34,7 @@ pub struct SyncParams {
 
 impl ClassicGroup {
     /// SyncGroup.
-    pub fn sync(&mut self, env: &ClassicGroupEnv, sync: SyncParams, out: &mut GroupOutcome) {
+    pub fn sync(&mut self, env: &ClassicGroupEnv, sync: SyncGroupParams, out: &mut GroupOutcome) {
         let request = sync.request;
         let reject = |out: &mut GroupOutcome, error: ErrorCode| {
             out.respond(request.token, responses::sync_response(request.version, error, None, None, Bytes::new()));
@@ -44,9 +44,9 @@ impl ClassicGroup {
             return reject(out, error);
         }
         match self.state {
-            GroupState::Empty => reject(out, ErrorCode::UnknownMemberId),
-            GroupState::PreparingRebalance => reject(out, ErrorCode::RebalanceInProgress),
-            GroupState::CompletingRebalance => {
+            ClassicGroupState::Empty => reject(out, ErrorCode::UnknownMemberId),
+            ClassicGroupState::PreparingRebalance => reject(out, ErrorCode::RebalanceInProgress),
+            ClassicGroupState::CompletingRebalance => {
                 self.mark_synced(&sync.member);
                 if let Some(member) = self.members.get_mut(&sync.member)
                     && let Some(earlier) = member.syncing.replace(request)
@@ -59,7 +59,7 @@ impl ClassicGroup {
                     self.store_assignment(sync.assignment, out);
                 }
             }
-            GroupState::Stable => {
+            ClassicGroupState::Stable => {
                 self.mark_synced(&sync.member);
                 let assignment = self.members[&sync.member].assignment.clone();
                 let response = self.sync_response(request, assignment);
@@ -69,12 +69,12 @@ impl ClassicGroup {
         }
     }
 
-    fn check_sync(&self, sync: &SyncParams) -> Result<(), ErrorCode> {
+    fn check_sync(&self, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
         if sync.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
         // The next generation may use another protocol, and all members have to rejoin anyway.
-        if self.state == GroupState::PreparingRebalance {
+        if self.state == ClassicGroupState::PreparingRebalance {
             return Ok(());
         }
         let differs = |requested: &Option<Arc<str>>, ours: &Option<Arc<str>>| requested.is_some() && requested != ours;
@@ -97,7 +97,7 @@ impl ClassicGroup {
             self.members.keys().map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default())).collect();
         out.records.push(self.to_record(&assignment));
         let (group, generation) = (Arc::clone(&self.id), self.generation);
-        out.follow_ups.push(GroupFollowUp::SendAssignments { group, generation, assignment });
+        out.follow_ups.push(GroupPostCommit::SendAssignments { group, generation, assignment });
     }
 
     /// The assignment of a generation is committed, or its write failed.
@@ -109,7 +109,7 @@ impl ClassicGroup {
         out: &mut GroupOutcome,
     ) {
         // Another rebalance may have started meanwhile: the assignment is obsolete.
-        if self.state != GroupState::CompletingRebalance || self.generation != generation {
+        if self.state != ClassicGroupState::CompletingRebalance || self.generation != generation {
             return;
         }
         match outcome {
@@ -117,7 +117,7 @@ impl ClassicGroup {
                 for member in self.members.values_mut() {
                     member.assignment = assignment.remove(&member.id).unwrap_or_default();
                 }
-                self.transition_to(env, GroupState::Stable);
+                self.transition_to(env, ClassicGroupState::Stable);
                 let members = self.members.len();
                 out.events.push(GroupEvent::Stable { group: self.id.to_string(), generation, members });
                 self.complete_syncs(env, ErrorCode::None, out);
@@ -153,7 +153,7 @@ impl ClassicGroup {
         }
     }
 
-    fn sync_response(&self, request: WaitingRequest, assignment: Bytes) -> SyncGroupResponse {
+    fn sync_response(&self, request: WaitingGroupRequest, assignment: Bytes) -> SyncGroupResponse {
         let (kind, protocol) = (self.protocol_type.as_deref(), self.protocol.as_deref());
         responses::sync_response(request.version, ErrorCode::None, kind, protocol, assignment)
     }
@@ -175,12 +175,12 @@ impl ClassicGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         match self.state {
-            GroupState::Empty => Err(ErrorCode::UnknownMemberId),
-            GroupState::PreparingRebalance => {
+            ClassicGroupState::Empty => Err(ErrorCode::UnknownMemberId),
+            ClassicGroupState::PreparingRebalance => {
                 self.renew_session(member, env.now);
                 Err(ErrorCode::RebalanceInProgress)
             }
-            GroupState::CompletingRebalance | GroupState::Stable => {
+            ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
                 self.renew_session(member, env.now);
                 Ok(())
             }
@@ -193,7 +193,7 @@ impl ClassicGroup {
     /// # Errors
     /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
     pub fn leave(&mut self, member: &str, instance: Option<&str>, out: &mut GroupOutcome) -> Result<(), ErrorCode> {
-        if self.remove_pending(member) {
+        if self.remove_pending_member(member) {
             return Ok(());
         }
         let id = match instance {
@@ -212,9 +212,11 @@ impl ClassicGroup {
     /// Members have left: rebalances if necessary.
     pub fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
         match self.state {
-            GroupState::Empty => {}
-            GroupState::PreparingRebalance => self.maybe_complete_join(env, out),
-            GroupState::CompletingRebalance | GroupState::Stable => self.prepare_rebalance(env, cause, out),
+            ClassicGroupState::Empty => {}
+            ClassicGroupState::PreparingRebalance => self.maybe_complete_join(env, out),
+            ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable => {
+                self.prepare_rebalance(env, cause, out)
+            }
         }
     }
 
@@ -231,31 +233,31 @@ impl ClassicGroup {
 
     /// Handles all timers that have expired.
     pub fn on_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
-        while let Some((due_at, _)) = self.due.first() {
+        while let Some((due_at, _)) = self.timers.first() {
             if *due_at > env.now {
                 break;
             }
-            let (_, due) = self.due.pop_first().expect("just seen");
+            let (_, due) = self.timers.pop_first().expect("just seen");
             match due {
-                GroupTimer::InitialDelay => {
+                ClassicGroupTimer::InitialDelay => {
                     self.join_due = None;
                     self.on_initial_delay_due(env, out);
                 }
-                GroupTimer::Join => {
+                ClassicGroupTimer::Join => {
                     self.join_due = None;
                     self.complete_join(env, out);
                 }
-                GroupTimer::Sync => {
+                ClassicGroupTimer::Sync => {
                     self.sync_due = None;
                     self.expire_syncs(env, out);
                 }
-                GroupTimer::Member(id) => self.expire_member(env, &id, out),
+                ClassicGroupTimer::Member(id) => self.expire_member(env, &id, out),
             }
         }
     }
 
     fn expire_member(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, out: &mut GroupOutcome) {
-        if self.pending.remove(id).is_some() {
+        if self.pending_members.remove(id).is_some() {
             return self.maybe_complete_join(env, out);
         }
         let Some(member) = self.members.get_mut(id) else { return };
@@ -270,14 +272,16 @@ impl ClassicGroup {
 
     /// Removes members that joined but never sent SyncGroup.
     fn expire_syncs(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
-        if !matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable) || self.pending_sync.is_empty() {
+        if !matches!(self.state, ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable)
+            || self.pending_sync.is_empty()
+        {
             return;
         }
-        let late = std::mem::take(&mut self.pending_sync);
-        for id in &late {
+        let expired = std::mem::take(&mut self.pending_sync);
+        for id in &expired {
             self.remove_member(id, out);
         }
-        let names: Vec<&str> = late.iter().map(|id| &**id).collect();
+        let names: Vec<&str> = expired.iter().map(|id| &**id).collect();
         self.prepare_rebalance(env, format!("{} did not ask for an assignment", names.join(", ")), out);
     }
 

@@ -8,31 +8,31 @@
 
 use crate::controller::configs::streams_group_settings;
 use crate::coordinator::deferred_response::map_write_error;
-use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue};
-use crate::group::classic::{ClassicGroup, GroupState};
+use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard, TimerQueue};
+use crate::group::classic::{ClassicGroup, ClassicGroupState};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
-use crate::group::consumer::record::ConsumerRecord;
-use crate::group::consumer::timers::GroupTimers;
-use crate::group::image::{GroupShardImage, ImageChange};
-use crate::group::member::JoinParams;
-use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::group::consumer::record::ConsumerGroupRecord;
+use crate::group::consumer::timers::GroupRuntimeState;
+use crate::group::image::{GroupImageChange, GroupShardImage};
+use crate::group::member::JoinGroupParams;
+use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
 use crate::group::record::{CommittedOffset, GroupRecord};
-use crate::group::share::ShareGroup;
+use crate::group::share::ShareGroupRuntime;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareGroupRecord;
-use crate::group::shared_state::SharedGroupState;
-use crate::group::streams::StreamsGroup;
+use crate::group::shared_state::CrossShardGroupState;
+use crate::group::streams::StreamsGroupRuntime;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::group::streams::record::StreamsRecord;
+use crate::group::streams::record::StreamsGroupRecord;
 use crate::group::{GroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, GroupEvent};
 use crate::share::settings::share_group_config;
-use crate::share::state_client::{ShareOperation, ShareOperationKind};
+use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind};
 use crate::time::Instant;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use crate::txn::metadata::NO_PRODUCER;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
@@ -45,28 +45,28 @@ use std::sync::Arc;
 /// The group coordinator of one partition of `__consumer_offsets` (Kafka's `GroupCoordinatorShard`).
 #[derive(Debug, Clone)]
 pub struct GroupShard {
-    partition: CoordinatorPartition<Vec<GroupFollowUp>>,
+    partition: CoordinatorPartition<Vec<GroupPostCommit>>,
     /// The state from the complete log, for decisions.
     pub(super) appended: GroupShardImage,
     /// The state up to the high watermark, for responses to clients.
     committed: GroupShardImage,
     /// Changes that are in `appended` but not in `committed` yet, with the high watermark that commits them.
-    uncommitted: VecDeque<(i64, ImageChange)>,
-    pub(super) groups: BTreeMap<Arc<str>, ClassicGroup>,
+    uncommitted: VecDeque<(i64, GroupImageChange)>,
+    pub(super) classic_groups: BTreeMap<Arc<str>, ClassicGroup>,
     /// Consumer groups; their names do not occur in `groups`.
-    pub(super) consumers: BTreeMap<Arc<str>, GroupTimers>,
+    pub(super) consumers: BTreeMap<Arc<str>, GroupRuntimeState>,
     /// Share groups; their names do not occur in the other maps.
-    pub(super) shares: BTreeMap<Arc<str>, ShareGroup>,
+    pub(super) shares: BTreeMap<Arc<str>, ShareGroupRuntime>,
     /// Streams groups; their names do not occur in the other maps.
-    pub(super) streams: BTreeMap<Arc<str>, StreamsGroup>,
+    pub(super) streams: BTreeMap<Arc<str>, StreamsGroupRuntime>,
     due: TimerQueue<Arc<str>>,
     retention_at: Instant,
     /// Groups of DeleteGroups requests that are done: request, index in it, error.
     pub(super) deletion_results: Vec<(u64, usize, ErrorCode)>,
     /// Requests for the coordinators of share partitions.
-    pub(super) share_works: Vec<(ShareOperation, Result<(), ErrorCode>)>,
+    pub(super) share_operations: Vec<(MultiShareStateOp, Result<(), ErrorCode>)>,
     /// The results of transaction markers.
-    marker_results: Vec<(MarkerId, ErrorCode)>,
+    marker_results: Vec<(TxnMarkerId, ErrorCode)>,
 }
 
 impl GroupShard {
@@ -82,7 +82,7 @@ impl GroupShard {
     /// Whether `committed` has everything that an earlier coordinator may have returned. A new leader's high watermark may be behind the one that
     /// clients have seen, after a fetch or after a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
     pub fn has_caught_up(&self) -> bool {
-        self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.is_inherited(*end))
+        self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.was_loaded(*end))
     }
 
     /// The committed state, for responses.
@@ -95,13 +95,13 @@ impl GroupShard {
         &self.appended
     }
 
-    pub fn group(&self, group: &str) -> Option<&ClassicGroup> {
-        self.groups.get(group)
+    pub fn classic_group(&self, group: &str) -> Option<&ClassicGroup> {
+        self.classic_groups.get(group)
     }
 
     /// All classic groups, by name.
-    pub fn groups(&self) -> impl Iterator<Item = &ClassicGroup> {
-        self.groups.values()
+    pub fn classic_groups(&self) -> impl Iterator<Item = &ClassicGroup> {
+        self.classic_groups.values()
     }
 
     /// All committed consumer groups, by name.
@@ -120,17 +120,17 @@ impl GroupShard {
     }
 
     /// Whether a group with this name exists that is not a classic one.
-    pub fn has_other_kind(&self, id: &str) -> bool {
+    pub fn has_non_classic_group(&self, id: &str) -> bool {
         self.consumer_group(id).is_some() || self.share_group(id).is_some() || self.streams_group(id).is_some()
     }
 
-    fn apply(&mut self, end: i64, change: ImageChange) {
+    fn apply(&mut self, end: i64, change: GroupImageChange) {
         self.appended.apply_change(&change);
         self.uncommitted.push_back((end, change));
     }
 
     /// Runs an action on a classic group and applies its outcome.
-    pub(crate) fn with_group<R>(
+    pub(crate) fn with_classic_group<R>(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -139,7 +139,7 @@ impl GroupShard {
     ) -> Option<R> {
         let mut outcome = GroupOutcome::default();
         let env = classic_env(cx, context);
-        let result = self.groups.get_mut(id).map(|group| action(group, &env, &mut outcome));
+        let result = self.classic_groups.get_mut(id).map(|group| action(group, &env, &mut outcome));
         self.reschedule(id);
         self.apply_outcome(cx, context, outcome);
         result
@@ -147,9 +147,9 @@ impl GroupShard {
 
     /// Sets the timer of a group to its next due time.
     pub(super) fn reschedule(&mut self, id: &Arc<str>) {
-        let classic = self.groups.get(id).and_then(ClassicGroup::next_due);
+        let classic = self.classic_groups.get(id).and_then(ClassicGroup::next_due);
         let deadline = classic
-            .or_else(|| self.consumers.get(id).and_then(GroupTimers::next_due))
+            .or_else(|| self.consumers.get(id).and_then(GroupRuntimeState::next_due))
             .or_else(|| self.shares.get(id).and_then(|group| group.timers.next_due()))
             .or_else(|| self.streams.get(id).and_then(|group| group.timers.next_due()));
         self.due.set(id, deadline);
@@ -202,15 +202,15 @@ impl GroupShard {
         let batches = build_batches(&records, producer, cx.wall.0, limit)?;
         let end = self.partition.append(cx, context, batches)?;
         let in_transaction =
-            |producer_id, end| ImageChange::InTransaction { producer_id, end, records: records.clone() };
+            |producer_id, end| GroupImageChange::InTransaction { producer_id, end, records: records.clone() };
         match producer {
             Some((producer_id, _)) => self.apply(end, in_transaction(producer_id, end)),
-            None if cx.has_mutant(Mutant::StagedOffsetWins) && records.iter().all(is_offset) => {
+            None if cx.has_mutant(Mutant::StagedOffsetWins) && records.iter().all(is_offset_commit) => {
                 // Treats it as committed in a transaction of its own that is no later than any other.
                 self.apply(end, in_transaction(NO_PRODUCER, i64::MIN));
-                self.apply(end, ImageChange::TransactionEnded { producer_id: NO_PRODUCER, commits: true });
+                self.apply(end, GroupImageChange::TransactionEnded { producer_id: NO_PRODUCER, commits: true });
             }
-            None => self.apply(end, ImageChange::Plain(records.clone())),
+            None => self.apply(end, GroupImageChange::Plain(records.clone())),
         }
         records.iter().for_each(|record| self.sync_group_maps(cx, context, record));
         Ok(end)
@@ -221,20 +221,20 @@ impl GroupShard {
         let id = record.group();
         match record {
             GroupRecord::Group { value: None, .. } => {
-                self.groups.remove(id);
+                self.classic_groups.remove(id);
             }
-            GroupRecord::Group { value: Some(metadata), .. } if !self.groups.contains_key(id) => {
-                self.groups.insert(Arc::clone(id), ClassicGroup::load(Arc::clone(id), metadata, cx.now));
+            GroupRecord::Group { value: Some(metadata), .. } if !self.classic_groups.contains_key(id) => {
+                self.classic_groups.insert(Arc::clone(id), ClassicGroup::load(Arc::clone(id), metadata, cx.now));
             }
-            GroupRecord::Consumer { record: ConsumerRecord::Epoch(None), .. } => {
+            GroupRecord::Consumer { record: ConsumerGroupRecord::Epoch(None), .. } => {
                 self.consumers.remove(id);
             }
-            GroupRecord::Consumer { record: ConsumerRecord::Epoch(Some(_)), .. }
+            GroupRecord::Consumer { record: ConsumerGroupRecord::Epoch(Some(_)), .. }
                 if !self.consumers.contains_key(id) =>
             {
                 let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
                 let image = self.appended.group(id).map(|group| group.consumer.clone()).unwrap_or_default();
-                self.consumers.insert(Arc::clone(id), GroupTimers::load(&image, cx.now, session_timeout_ms));
+                self.consumers.insert(Arc::clone(id), GroupRuntimeState::load(&image, cx.now, session_timeout_ms));
             }
             GroupRecord::Share { record: ShareGroupRecord::Epoch(None), .. } => {
                 self.shares.remove(id);
@@ -243,16 +243,18 @@ impl GroupShard {
                 let session_timeout_ms =
                     share_group_config(context.env.image, context.env.config, id).session_timeout_ms;
                 let image = self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
-                self.shares.insert(Arc::clone(id), ShareGroup::load(&image, cx.now, session_timeout_ms));
+                self.shares.insert(Arc::clone(id), ShareGroupRuntime::load(&image, cx.now, session_timeout_ms));
             }
-            GroupRecord::Streams { record: StreamsRecord::Epoch(None), .. } => {
+            GroupRecord::Streams { record: StreamsGroupRecord::Epoch(None), .. } => {
                 self.streams.remove(id);
             }
-            GroupRecord::Streams { record: StreamsRecord::Epoch(Some(_)), .. } if !self.streams.contains_key(id) => {
-                self.streams.insert(Arc::clone(id), StreamsGroup::default());
+            GroupRecord::Streams { record: StreamsGroupRecord::Epoch(Some(_)), .. }
+                if !self.streams.contains_key(id) =>
+            {
+                self.streams.insert(Arc::clone(id), StreamsGroupRuntime::default());
             }
             GroupRecord::Offset { value: Some(_), .. } if !self.has_group(id) => {
-                self.groups.insert(Arc::clone(id), ClassicGroup::new(Arc::clone(id)));
+                self.classic_groups.insert(Arc::clone(id), ClassicGroup::new(Arc::clone(id)));
             }
             _ => return,
         }
@@ -262,7 +264,7 @@ impl GroupShard {
     fn has_group(&self, id: &str) -> bool {
         let is_modern =
             self.consumers.contains_key(id) || self.shares.contains_key(id) || self.streams.contains_key(id);
-        is_modern || self.groups.contains_key(id)
+        is_modern || self.classic_groups.contains_key(id)
     }
 
     /// Ends a producer's transaction in this partition. The result follows when the marker is committed.
@@ -274,7 +276,7 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         marker: &TxnMarker,
-        slot: MarkerId,
+        slot: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         if !self.is_active() {
             return Err(ErrorCode::CoordinatorLoadInProgress);
@@ -284,7 +286,7 @@ impl GroupShard {
             if let Ok(end) = appended {
                 self.apply(
                     end,
-                    ImageChange::TransactionEnded { producer_id: marker.producer_id, commits: marker.commits },
+                    GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits: marker.commits },
                 );
             }
             self.marker_results.push((slot, ErrorCode::None));
@@ -292,9 +294,9 @@ impl GroupShard {
         }
         let end = appended?;
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
-        self.apply(end, ImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
+        self.apply(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-        self.partition.await_commit(end, deadline, vec![GroupFollowUp::MarkerWritten(slot)]);
+        self.partition.await_commit(end, deadline, vec![GroupPostCommit::MarkerWritten(slot)]);
         Ok(())
     }
 
@@ -303,39 +305,39 @@ impl GroupShard {
         &mut self,
         cx: &Ctx,
         context: &CoordinatorContext,
-        after: GroupFollowUp,
+        follow_up: GroupPostCommit,
         result: Result<(), ErrorCode>,
     ) -> GroupOutcome {
         let mut out = GroupOutcome::default();
         let result = result.map_err(map_write_error);
         let env = classic_env(cx, context);
-        let touched = match after {
-            GroupFollowUp::Respond { token, response: deferred } => {
+        let touched = match follow_up {
+            GroupPostCommit::Respond { token, response: deferred } => {
                 out.respond(token, deferred.into_response(result));
                 None
             }
-            GroupFollowUp::SendAssignments { group: id, generation, assignment } => {
-                if let Some(group) = self.groups.get_mut(&id) {
+            GroupPostCommit::SendAssignments { group: id, generation, assignment } => {
+                if let Some(group) = self.classic_groups.get_mut(&id) {
                     group.on_assignment_committed(&env, generation, result.map(|()| assignment), &mut out);
                 }
                 Some(id)
             }
-            GroupFollowUp::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
-                if let Some(group) = self.groups.get_mut(&id) {
+            GroupPostCommit::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
+                if let Some(group) = self.classic_groups.get_mut(&id) {
                     group.on_replace_committed(&env, (&old, &new), (token, deferred), result, &mut out);
                 }
                 Some(id)
             }
-            GroupFollowUp::GroupDeleted { request, index } => {
+            GroupPostCommit::GroupDeleted { request, index } => {
                 self.deletion_results.push((request, index, result.err().unwrap_or(ErrorCode::None)));
                 None
             }
-            GroupFollowUp::MarkerWritten(index) => {
+            GroupPostCommit::MarkerWritten(index) => {
                 self.marker_results.push((index, result.err().unwrap_or(ErrorCode::None)));
                 None
             }
-            GroupFollowUp::ShareWork(work) => {
-                self.share_works.push((*work, result));
+            GroupPostCommit::ShareWork(work) => {
+                self.share_operations.push((*work, result));
                 None
             }
         };
@@ -346,8 +348,14 @@ impl GroupShard {
     }
 
     /// Handles a JoinGroup. Creates an unknown group if the client has no member id yet.
-    pub(crate) fn join(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>, join: JoinParams) {
-        if self.consumer_group(id).is_some_and(|image| image.size() > 0) {
+    pub(crate) fn join(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        id: &Arc<str>,
+        join: JoinGroupParams,
+    ) {
+        if self.consumer_group(id).is_some_and(|image| image.member_count() > 0) {
             return self.on_classic_join(cx, context, id, &join);
         }
         if self.streams_group(id).is_some_and(|image| image.members().len() > 0) {
@@ -355,7 +363,7 @@ impl GroupShard {
                 responses::join_error_response(join.request, &join.member, ErrorCode::InconsistentGroupProtocol);
             return cx.respond(join.request.token, rejection);
         }
-        if !self.groups.contains_key(id) {
+        if !self.classic_groups.contains_key(id) {
             let rejection = if self.shares.contains_key(id) {
                 Err(ErrorCode::InconsistentGroupProtocol)
             } else if join.member.is_empty() {
@@ -364,7 +372,7 @@ impl GroupShard {
                 records.extend(self.streams_group_tombstones(id));
                 records.push(group.to_record(&BTreeMap::new()));
                 self.append(cx, context, records, None)
-                    .map(|_| self.groups.insert(Arc::clone(id), group))
+                    .map(|_| self.classic_groups.insert(Arc::clone(id), group))
                     .map_err(map_write_error)
             } else {
                 Err(ErrorCode::UnknownMemberId)
@@ -374,7 +382,7 @@ impl GroupShard {
                     .respond(join.request.token, responses::join_error_response(join.request, &join.member, error));
             }
         }
-        self.with_group(cx, context, id, |group, env, out| group.join(env, join, out));
+        self.with_classic_group(cx, context, id, |group, env, out| group.join(env, join, out));
     }
 
     /// Deletes a group. The DeleteGroups request gets its result when the deletion is committed.
@@ -388,14 +396,14 @@ impl GroupShard {
         if self.shares.contains_key(id) {
             return match self.check_share_group_empty(id) {
                 Ok(()) => {
-                    let kind = ShareOperationKind::DeleteGroup { group: Arc::clone(id), index: (request, index) };
-                    self.delete_states(cx, context, id, |_| true, kind);
+                    let kind = MultiShareStateOpKind::DeleteGroup { group: Arc::clone(id), index: (request, index) };
+                    self.delete_share_states(cx, context, id, |_| true, kind);
                 }
                 Err(error) => self.deletion_results.push((request, index, error)),
             };
         }
-        let is_empty = match (self.groups.get(id), self.consumer_group(id)) {
-            (Some(group), _) => Some(group.state() == GroupState::Empty),
+        let is_empty = match (self.classic_groups.get(id), self.consumer_group(id)) {
+            (Some(group), _) => Some(group.state() == ClassicGroupState::Empty),
             (None, Some(group)) => Some(group.state() == ConsumerGroupState::Empty),
             (None, None) => self.streams_group(id).map(|group| group.members().len() == 0),
         };
@@ -410,7 +418,7 @@ impl GroupShard {
         let image = self.appended.group(id);
         let outcome = GroupOutcome {
             records: self.pending_tombstones(id).chain(offsets::tombstones(id, image)).collect(),
-            follow_ups: vec![GroupFollowUp::GroupDeleted { request, index }],
+            follow_ups: vec![GroupPostCommit::GroupDeleted { request, index }],
             events: vec![GroupEvent::Deleted { group: id.to_string() }],
             ..GroupOutcome::default()
         };
@@ -419,8 +427,8 @@ impl GroupShard {
 
     /// The tombstones of a group's offsets in open transactions.
     fn pending_tombstones(&self, id: &str) -> impl Iterator<Item = GroupRecord> {
-        let pending = self.appended.pending().map(|(key, _)| key).filter(move |(group, _, _)| **group == *id);
-        pending.map(|(group, topic, partition)| offsets::tombstone(group, topic, *partition))
+        let pending = self.appended.txn_offsets().map(|(key, _)| key).filter(move |(group, _, _)| **group == *id);
+        pending.map(|(group, topic, partition)| offsets::offset_tombstone(group, topic, *partition))
     }
 
     /// Removes the offsets of deleted topics, even if new topics have their names. `removed` has the names of topics
@@ -437,13 +445,13 @@ impl GroupShard {
                 || (offset.topic_id.is_none()
                     && (removed.contains(&**topic) || !image.topic_ids.contains_key(&**topic)))
         };
-        let pending = self.appended.pending().filter(|((_, topic, _), offset)| is_deleted(topic, offset));
+        let pending = self.appended.txn_offsets().filter(|((_, topic, _), offset)| is_deleted(topic, offset));
         let mut records: Vec<GroupRecord> =
-            pending.map(|((group, topic, partition), _)| offsets::tombstone(group, topic, *partition)).collect();
+            pending.map(|((group, topic, partition), _)| offsets::offset_tombstone(group, topic, *partition)).collect();
         for (group, image) in self.appended.groups() {
             for (topic, partitions) in &image.offsets {
                 let stale = partitions.iter().filter(|(_, offset)| is_deleted(topic, offset));
-                records.extend(stale.map(|(partition, _)| offsets::tombstone(group, topic, *partition)));
+                records.extend(stale.map(|(partition, _)| offsets::offset_tombstone(group, topic, *partition)));
             }
         }
         self.apply_outcome(cx, context, GroupOutcome { records, ..GroupOutcome::default() });
@@ -457,10 +465,10 @@ impl GroupShard {
             offsets::expired_classic_tombstones(group, self.appended.group(group.id()), cx.wall.0, retention_ms)
         };
         // The offsets of a group with open transactions are not known yet.
-        let is_settled = |group: &&ClassicGroup| !self.appended.has_pending(group.id());
-        let mut records: Vec<GroupRecord> = self.groups.values().filter(is_settled).flat_map(of).collect();
+        let is_settled = |group: &&ClassicGroup| !self.appended.has_txn_offsets(group.id());
+        let mut records: Vec<GroupRecord> = self.classic_groups.values().filter(is_settled).flat_map(of).collect();
         let modern = self.consumers.keys().chain(self.streams.keys());
-        for id in modern.filter(|id| !self.appended.has_pending(id)) {
+        for id in modern.filter(|id| !self.appended.has_txn_offsets(id)) {
             let image = self.appended.group(id);
             records.extend(
                 image
@@ -472,36 +480,40 @@ impl GroupShard {
     }
 }
 
-impl Coordinator for GroupShard {
+impl CoordinatorShard for GroupShard {
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const LOADING_REASON: &'static str = "a group coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "a group's write times out";
-    type FollowUp = Vec<GroupFollowUp>;
-    type Shared = SharedGroupState;
+    type FollowUp = Vec<GroupPostCommit>;
+    type Shared = CrossShardGroupState;
 
-    fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<Vec<GroupFollowUp>>) -> GroupShard {
+    fn new(
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        partition: CoordinatorPartition<Vec<GroupPostCommit>>,
+    ) -> GroupShard {
         GroupShard {
             partition,
             appended: GroupShardImage::default(),
             committed: GroupShardImage::default(),
             uncommitted: VecDeque::new(),
-            groups: BTreeMap::new(),
+            classic_groups: BTreeMap::new(),
             consumers: BTreeMap::new(),
             shares: BTreeMap::new(),
             streams: BTreeMap::new(),
             due: TimerQueue::default(),
             retention_at: cx.now.plus_millis(context.env.config.offsets_retention_check_interval_ms),
             deletion_results: Vec::new(),
-            share_works: Vec::new(),
+            share_operations: Vec::new(),
             marker_results: Vec::new(),
         }
     }
 
-    fn partition(&self) -> &CoordinatorPartition<Vec<GroupFollowUp>> {
+    fn partition(&self) -> &CoordinatorPartition<Vec<GroupPostCommit>> {
         &self.partition
     }
 
-    fn partition_mut(&mut self) -> &mut CoordinatorPartition<Vec<GroupFollowUp>> {
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<Vec<GroupPostCommit>> {
         &mut self.partition
     }
 
@@ -509,11 +521,11 @@ impl Coordinator for GroupShard {
         let (producer_id, end) = (batch.header.producer_id, batch.header.next_offset());
         if batch.header.is_control() {
             if let Some(commits) = is_commit_marker(batch) {
-                self.apply(end, ImageChange::TransactionEnded { producer_id, commits });
+                self.apply(end, GroupImageChange::TransactionEnded { producer_id, commits });
             }
             return;
         }
-        let Ok(found) = records::iterate(batch) else { return };
+        let Ok(found) = records::iter_records(batch) else { return };
         let read = |record: records::Record| {
             let key = record.key?;
             // Skips records that cannot be read: no group here could use them.
@@ -522,8 +534,8 @@ impl Coordinator for GroupShard {
         let records: Vec<GroupRecord> = found.map_while(Result::ok).filter_map(read).collect();
         let is_in_transaction = batch.header.is_transactional();
         let change = match is_in_transaction {
-            true => ImageChange::InTransaction { producer_id, end, records },
-            false => ImageChange::Plain(records),
+            true => GroupImageChange::InTransaction { producer_id, end, records },
+            false => GroupImageChange::Plain(records),
         };
         self.apply(end, change);
     }
@@ -532,34 +544,40 @@ impl Coordinator for GroupShard {
         for (id, image) in self.appended.groups() {
             if image.consumer.exists() {
                 let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
-                let group = GroupTimers::load(&image.consumer, cx.now, session_timeout_ms);
+                let group = GroupRuntimeState::load(&image.consumer, cx.now, session_timeout_ms);
                 self.consumers.insert(Arc::clone(id), group);
                 continue;
             }
             if image.share.exists() {
                 let session_timeout_ms =
                     share_group_config(context.env.image, context.env.config, id).session_timeout_ms;
-                let group = ShareGroup::load(&image.share, cx.now, session_timeout_ms);
+                let group = ShareGroupRuntime::load(&image.share, cx.now, session_timeout_ms);
                 self.shares.insert(Arc::clone(id), group);
                 continue;
             }
             if image.streams.exists() {
                 let session_timeout_ms =
                     streams_group_settings(context.env.image, context.env.config, id).timeouts.session_timeout_ms;
-                self.streams.insert(Arc::clone(id), StreamsGroup::load(&image.streams, cx.now, session_timeout_ms));
+                self.streams
+                    .insert(Arc::clone(id), StreamsGroupRuntime::load(&image.streams, cx.now, session_timeout_ms));
                 continue;
             }
             let group = match &image.metadata {
                 Some(metadata) => ClassicGroup::load(Arc::clone(id), metadata, cx.now),
                 None => ClassicGroup::new(Arc::clone(id)),
             };
-            self.groups.insert(Arc::clone(id), group);
+            self.classic_groups.insert(Arc::clone(id), group);
         }
-        let pending = self.appended.pending().map(|((id, _, _), _)| id);
+        let pending = self.appended.txn_offsets().map(|((id, _, _), _)| id);
         for id in pending.filter(|id| !self.consumers.contains_key(*id) && !self.streams.contains_key(*id)) {
-            self.groups.entry(Arc::clone(id)).or_insert_with(|| ClassicGroup::new(Arc::clone(id)));
+            self.classic_groups.entry(Arc::clone(id)).or_insert_with(|| ClassicGroup::new(Arc::clone(id)));
         }
-        let all = self.groups.keys().chain(self.consumers.keys()).chain(self.shares.keys()).chain(self.streams.keys());
+        let all = self
+            .classic_groups
+            .keys()
+            .chain(self.consumers.keys())
+            .chain(self.shares.keys())
+            .chain(self.streams.keys());
         let all: Vec<Arc<str>> = all.cloned().collect();
         all.iter().for_each(|id| self.reschedule(id));
         let groups = all.len();
@@ -580,7 +598,7 @@ impl Coordinator for GroupShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        after: Vec<GroupFollowUp>,
+        after: Vec<GroupPostCommit>,
         result: Result<(), ErrorCode>,
     ) {
         for after in after {
@@ -604,7 +622,7 @@ impl Coordinator for GroupShard {
             } else if self.streams.contains_key(&id) {
                 self.on_members_due(cx, context, GroupKind::Streams, &id);
             } else {
-                self.with_group(cx, context, &id, |group, env, out| group.on_due(env, out));
+                self.with_classic_group(cx, context, &id, |group, env, out| group.on_due(env, out));
             }
         }
         if self.retention_at <= cx.now {
@@ -613,28 +631,28 @@ impl Coordinator for GroupShard {
         }
     }
 
-    fn flush(&mut self, cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut SharedGroupState) {
+    fn flush(&mut self, cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut CrossShardGroupState) {
         shared.marker_results.append(&mut self.marker_results);
-        shared.share_works.append(&mut self.share_works);
+        shared.share_operations.append(&mut self.share_operations);
         shared.finish_deletions(cx, std::mem::take(&mut self.deletion_results));
     }
 
-    fn unload(mut self, cx: &mut Ctx, shared: &mut SharedGroupState) {
+    fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
         let (id, error) = (self.id(), ErrorCode::NotCoordinator);
         let mut out = GroupOutcome::default();
-        for after in self.partition.take_waiting().into_iter().flatten() {
+        for after in self.partition.take_follow_ups().into_iter().flatten() {
             match after {
-                GroupFollowUp::Respond { token, response: deferred } => {
+                GroupPostCommit::Respond { token, response: deferred } => {
                     out.respond(token, deferred.into_response(Err(error)))
                 }
-                GroupFollowUp::GroupDeleted { request, index } => self.deletion_results.push((request, index, error)),
-                GroupFollowUp::MarkerWritten(index) => self.marker_results.push((index, error)),
-                GroupFollowUp::ShareWork(work) => self.share_works.push((*work, Err(error))),
+                GroupPostCommit::GroupDeleted { request, index } => self.deletion_results.push((request, index, error)),
+                GroupPostCommit::MarkerWritten(index) => self.marker_results.push((index, error)),
+                GroupPostCommit::ShareWork(work) => self.share_operations.push((*work, Err(error))),
                 // These requests wait as members of their groups, which answer them.
-                GroupFollowUp::SendAssignments { .. } | GroupFollowUp::StaticMemberReplaced { .. } => {}
+                GroupPostCommit::SendAssignments { .. } | GroupPostCommit::StaticMemberReplaced { .. } => {}
             }
         }
-        for group in self.groups.values_mut() {
+        for group in self.classic_groups.values_mut() {
             group.fail_waiting_requests(error, &mut out);
         }
         for (token, response) in out.responses {
@@ -643,7 +661,7 @@ impl Coordinator for GroupShard {
         cx.emit(EventKind::Group(GroupEvent::CoordinatorUnloaded { partition: id }));
         shared.finish_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
-        shared.share_works.extend(self.share_works);
+        shared.share_operations.extend(self.share_operations);
     }
 }
 
@@ -654,7 +672,7 @@ impl Coordinator for GroupShard {
 pub fn validate_commit(
     shard: &GroupShard,
     group: &str,
-    committer: &offsets::Committer,
+    committer: &offsets::CommittingMember,
     is_transactional: bool,
     partitions: impl Iterator<Item = (TopicId, i32)>,
 ) -> Result<(), ErrorCode> {
@@ -665,13 +683,13 @@ pub fn validate_commit(
     } else if shard.share_group(group).is_some() {
         Err(ErrorCode::GroupIdNotFound)
     } else if is_transactional {
-        offsets::check_transactional_commit(shard.group(group), committer)
+        offsets::check_transactional_commit(shard.classic_group(group), committer)
     } else {
-        offsets::check_classic_commit(shard.group(group), committer)
+        offsets::check_classic_commit(shard.classic_group(group), committer)
     }
 }
 
-fn is_offset(record: &GroupRecord) -> bool {
+fn is_offset_commit(record: &GroupRecord) -> bool {
     matches!(record, GroupRecord::Offset { value: Some(_), .. })
 }
 
@@ -695,7 +713,7 @@ fn build_batches(
     for record in records {
         let (key, value) = (record.key(), record.value());
         let size = key.len() + value.as_ref().map_or(0, bytes::Bytes::len);
-        if !builder.is_empty() && builder.size() + size > limit / 2 {
+        if !builder.is_empty() && builder.size_in_bytes() + size > limit / 2 {
             batches.push(std::mem::replace(&mut builder, empty.clone()));
         }
         builder.push(wall_ms, Some(&key), value.as_deref(), &[]);

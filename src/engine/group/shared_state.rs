@@ -3,9 +3,9 @@
 
 use crate::config::ClusterConfig;
 use crate::io::{Ctx, RequestToken};
-use crate::share::state_client::ShareOperation;
+use crate::share::state_client::MultiShareStateOp;
 use crate::time::Instant;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::DeleteGroupsResponse;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ const STALE_AFTER_PAUSE_MS: u64 = 100;
 
 /// A DeleteGroups request that waits for its groups.
 #[derive(Debug, Clone)]
-struct PendingDeletion {
+struct PendingDeleteGroups {
     token: RequestToken,
     response: DeleteGroupsResponse,
     remaining: usize,
@@ -24,26 +24,26 @@ struct PendingDeletion {
 /// The state that a broker's group coordinators share: pending DeleteGroups requests, results of transaction markers,
 /// and whether the broker was paused.
 #[derive(Debug, Clone, Default)]
-pub struct SharedGroupState {
-    deletions: BTreeMap<u64, PendingDeletion>,
+pub struct CrossShardGroupState {
+    deletions: BTreeMap<u64, PendingDeleteGroups>,
     last_deletion: u64,
     /// The results of transaction markers.
-    pub(crate) marker_results: Vec<(MarkerId, ErrorCode)>,
+    pub(crate) marker_results: Vec<(TxnMarkerId, ErrorCode)>,
     /// Requests for the coordinators of share partitions. With an error they fail instead.
-    pub(crate) share_works: Vec<(ShareOperation, Result<(), ErrorCode>)>,
+    pub(crate) share_operations: Vec<(MultiShareStateOp, Result<(), ErrorCode>)>,
     /// The time of the broker's last step.
     last_step_at: Option<Instant>,
     /// The broker was paused. Until then other brokers may coordinate its groups without its knowledge.
     stale_until: Instant,
 }
 
-impl SharedGroupState {
-    /// Notes a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
+impl CrossShardGroupState {
+    /// Records a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
     /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
     pub(crate) fn on_step(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
-        let least_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
-        if self.last_step_at.is_some_and(|before| now >= before.plus_millis(least_ms)) {
+        let min_pause_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
+        if self.last_step_at.is_some_and(|before| now >= before.plus_millis(min_pause_ms)) {
             self.stale_until = now.plus_millis(STALE_AFTER_PAUSE_MS);
         }
         self.last_step_at = Some(now);
@@ -57,7 +57,7 @@ impl SharedGroupState {
     pub(crate) fn begin_deletion(&mut self, token: RequestToken, response: DeleteGroupsResponse) -> u64 {
         self.last_deletion += 1;
         let remaining = response.results.len();
-        self.deletions.insert(self.last_deletion, PendingDeletion { token, response, remaining });
+        self.deletions.insert(self.last_deletion, PendingDeleteGroups { token, response, remaining });
         self.last_deletion
     }
 

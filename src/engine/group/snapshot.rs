@@ -5,12 +5,12 @@ use crate::config::ClusterConfig;
 use crate::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::controller::image::MetadataImage;
 use crate::group::GroupCoordinators;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState, Rebalance};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState, RebalanceInfo};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
-use crate::group::consumer::record::{ConsumerMember, MemberState, Partitions};
+use crate::group::consumer::record::{ConsumerGroupMember, MemberState, PartitionSet};
 use crate::group::consumer::timers::MemberTimer;
 use crate::group::consumer::update;
-use crate::group::image::Offsets;
+use crate::group::image::CommittedOffsetMap;
 use crate::group::member::ClassicGroupMember;
 use crate::group::shard::GroupShard;
 use crate::group::share::assignor;
@@ -19,7 +19,7 @@ use crate::group::share::record::ShareMember;
 use crate::group::streams::handlers::task_partitions;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::reconcile::iter_tasks;
-use crate::group::streams::record::{StreamsMember, TaskSet};
+use crate::group::streams::record::{StreamsMember, TasksByRole};
 use crate::share::settings::share_group_config;
 use crate::time::Instant;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
@@ -34,7 +34,7 @@ pub const STREAMS_GROUP_TYPE: &str = "streams";
 
 /// One member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberSnapshot {
+pub struct GroupMemberSnapshot {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
@@ -52,7 +52,7 @@ pub struct MemberSnapshot {
     /// Topics and partitions that it owns, if it is a consumer.
     pub owns: Vec<(String, i32)>,
     /// In a consumer group: how far it is.
-    pub progress: Option<MemberProgress>,
+    pub progress: Option<MemberReconciliation>,
     /// In a Streams group: its tasks, as Kafka Streams writes them (`0_1`), the active ones first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tasks: Vec<String>,
@@ -60,7 +60,7 @@ pub struct MemberSnapshot {
 
 /// How far a member of a consumer group (KIP-848) is on its way to its target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberProgress {
+pub struct MemberReconciliation {
     pub epoch: i32,
     pub state: MemberState,
     /// Topics and partitions that it has to revoke, and may still use.
@@ -74,7 +74,7 @@ pub struct MemberProgress {
 
 /// The additional state of a consumer group (KIP-848).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConsumerSnapshot {
+pub struct ConsumerGroupSnapshot {
     pub state: ConsumerGroupState,
     /// The number of changes of members, subscriptions and topics.
     pub epoch: i32,
@@ -89,11 +89,11 @@ pub struct GroupSnapshot {
     /// Its partition of `__consumer_offsets`.
     pub partition: i32,
     /// Its state; for a consumer group the most similar one of a classic group.
-    pub state: GroupState,
+    pub state: ClassicGroupState,
     /// The latest end of its state: then members are removed that did not rejoin, or did not send SyncGroup.
     pub state_ends_at: Option<Instant>,
     /// The additional state of a consumer group; `None` for a classic one.
-    pub consumer: Option<ConsumerSnapshot>,
+    pub consumer: Option<ConsumerGroupSnapshot>,
     pub protocol_type: Option<Arc<str>>,
     /// The protocol that was chosen; of a consumer group its assignor.
     pub protocol: Option<Arc<str>>,
@@ -102,17 +102,17 @@ pub struct GroupSnapshot {
     /// The member that computes the assignment.
     pub leader: Option<Arc<str>>,
     /// Its members, by id.
-    pub members: Vec<MemberSnapshot>,
+    pub members: Vec<GroupMemberSnapshot>,
     /// The committed offsets, by topic and partition.
-    pub offsets: Offsets,
+    pub offsets: CommittedOffsetMap,
     /// The last rebalances that this coordinator saw, the latest last.
-    pub rebalances: Vec<Rebalance>,
+    pub rebalances: Vec<RebalanceInfo>,
 }
 
 impl GroupCoordinators {
     /// The groups that this broker coordinates, by partition; classic ones first.
     pub fn snapshot(&self, metadata: &MetadataImage, config: &ClusterConfig) -> Vec<GroupSnapshot> {
-        let classic = |shard| GroupShard::groups(shard).map(move |group| group_snapshot(shard, group));
+        let classic = |shard| GroupShard::classic_groups(shard).map(move |group| group_snapshot(shard, group));
         let consumers = |shard| {
             let groups = GroupShard::consumer_groups(shard);
             groups.map(move |(id, group)| consumer_snapshot(shard, id, group, metadata, config))
@@ -136,7 +136,7 @@ impl GroupCoordinators {
         metadata: &MetadataImage,
         config: &ClusterConfig,
     ) -> Option<GroupSnapshot> {
-        self.shards().find_map(|shard| match shard.group(name) {
+        self.shards().find_map(|shard| match shard.classic_group(name) {
             Some(group) => Some(group_snapshot(shard, group)),
             None => {
                 let (image, id) = (shard.committed().group(name)?, Arc::from(name));
@@ -153,7 +153,7 @@ impl GroupCoordinators {
 }
 
 /// Partitions with their topics' names.
-fn with_topic_names(metadata: &MetadataImage, partitions: &Partitions) -> Vec<(String, i32)> {
+fn with_topic_names(metadata: &MetadataImage, partitions: &PartitionSet) -> Vec<(String, i32)> {
     let mut all = Vec::new();
     for (topic, numbers) in partitions {
         let Some(topic) = metadata.topics.get(topic) else { continue };
@@ -172,9 +172,9 @@ fn share_snapshot(
     let timers = shard.share_timers(id);
     let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
-        let current = group.current(id);
+        let current = group.current_assignment(id);
         let owns = with_topic_names(metadata, &current.assigned);
-        MemberSnapshot {
+        GroupMemberSnapshot {
             tasks: Vec::new(),
             member: Arc::clone(id),
             instance: None,
@@ -184,7 +184,7 @@ fn share_snapshot(
             rebalance_timeout_ms: 0,
             expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
             session_timeout_ms,
-            progress: Some(MemberProgress {
+            progress: Some(MemberReconciliation {
                 epoch: current.epoch,
                 state: MemberState::Stable,
                 pending_revocation: Vec::new(),
@@ -194,12 +194,12 @@ fn share_snapshot(
             owns,
         }
     };
-    let members: Vec<MemberSnapshot> = group.members().map(member).collect();
-    let is_committed = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
+    let members: Vec<GroupMemberSnapshot> = group.members().map(member).collect();
+    let is_committed = |rebalance: &&RebalanceInfo| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
-        state: if members.is_empty() { GroupState::Empty } else { GroupState::Stable },
+        state: if members.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable },
         state_ends_at: None,
         consumer: None,
         protocol_type: Some(Arc::from(SHARE_GROUP_TYPE)),
@@ -207,7 +207,7 @@ fn share_snapshot(
         generation: group.epoch(),
         leader: None,
         members,
-        offsets: Offsets::default(),
+        offsets: CommittedOffsetMap::default(),
         rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(is_committed).cloned().collect(),
     }
 }
@@ -219,13 +219,14 @@ fn consumer_snapshot(
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let with_topic_names = |partitions: &Partitions| with_topic_names(metadata, partitions);
+    let with_topic_names = |partitions: &PartitionSet| with_topic_names(metadata, partitions);
     let timers = shard.consumer_timers(id);
     let timeouts = consumer_group_timeouts(metadata, config, id);
-    let classic_timeout_ms = |member: &ConsumerMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
-    let member = |(id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
-        let current = group.current(id);
-        MemberSnapshot {
+    let classic_timeout_ms =
+        |member: &ConsumerGroupMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
+    let member = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
+        let current = group.current_assignment(id);
+        GroupMemberSnapshot {
             member: Arc::clone(id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),
@@ -235,11 +236,11 @@ fn consumer_snapshot(
             expires_at: timers.and_then(|timers| timers.deadline(id, MemberTimer::Session)),
             session_timeout_ms: classic_timeout_ms(member).unwrap_or(timeouts.session_timeout_ms),
             owns: with_topic_names(&current.assigned),
-            progress: Some(MemberProgress {
+            progress: Some(MemberReconciliation {
                 epoch: current.epoch,
                 state: current.state,
                 pending_revocation: with_topic_names(&current.pending_revocation),
-                target: with_topic_names(&group.target(id)),
+                target: with_topic_names(&group.target_assignment(id)),
                 is_classic: member.classic.is_some(),
             }),
             tasks: Vec::new(),
@@ -247,18 +248,18 @@ fn consumer_snapshot(
     };
     let state = group.state();
     // An uncommitted rebalance would look like the cause of the previous state.
-    let is_committed = |rebalance: &&Rebalance| rebalance.generation < group.epoch();
+    let is_committed = |rebalance: &&RebalanceInfo| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
         state: match state {
-            ConsumerGroupState::Empty => GroupState::Empty,
-            ConsumerGroupState::Assigning => GroupState::PreparingRebalance,
-            ConsumerGroupState::Reconciling => GroupState::CompletingRebalance,
-            ConsumerGroupState::Stable => GroupState::Stable,
+            ConsumerGroupState::Empty => ClassicGroupState::Empty,
+            ConsumerGroupState::Assigning => ClassicGroupState::PreparingRebalance,
+            ConsumerGroupState::Reconciling => ClassicGroupState::CompletingRebalance,
+            ConsumerGroupState::Stable => ClassicGroupState::Stable,
         },
         state_ends_at: None,
-        consumer: Some(ConsumerSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
+        consumer: Some(ConsumerGroupSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
         protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
         protocol: Some(Arc::from(update::select_assignor(group, config).name())),
         generation: group.epoch(),
@@ -277,7 +278,7 @@ fn streams_snapshot(
     config: &ClusterConfig,
 ) -> GroupSnapshot {
     let count = |topic: &str| i32::try_from(metadata.topic_by_name(topic)?.partitions.len()).ok();
-    let read = |tasks: &TaskSet| {
+    let read = |tasks: &TasksByRole| {
         let partitions = task_partitions(group, count, [&tasks.active]);
         let of = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| {
             numbers.into_iter().map(|number| (topic.to_string(), number)).collect::<Vec<_>>()
@@ -290,8 +291,8 @@ fn streams_snapshot(
     let topics: Vec<Arc<str>> =
         topics.flat_map(|one| &one.source_topics).map(|topic| Arc::from(topic.as_str())).collect();
     let member = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| {
-        let current = group.current(id);
-        MemberSnapshot {
+        let current = group.current_assignment(id);
+        GroupMemberSnapshot {
             member: Arc::clone(id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),
@@ -302,29 +303,29 @@ fn streams_snapshot(
             session_timeout_ms: timeouts.session_timeout_ms,
             owns: read(&current.assigned),
             tasks: task_names(&current.assigned),
-            progress: Some(MemberProgress {
+            progress: Some(MemberReconciliation {
                 epoch: current.epoch,
                 state: current.state,
                 pending_revocation: read(&current.pending_revocation),
-                target: read(&group.target(id)),
+                target: read(&group.target_assignment(id)),
                 is_classic: false,
             }),
         }
     };
     let (state, nearest) = match group.state() {
-        StreamsGroupState::Empty => (ConsumerGroupState::Empty, GroupState::Empty),
+        StreamsGroupState::Empty => (ConsumerGroupState::Empty, ClassicGroupState::Empty),
         StreamsGroupState::NotReady | StreamsGroupState::Assigning => {
-            (ConsumerGroupState::Assigning, GroupState::PreparingRebalance)
+            (ConsumerGroupState::Assigning, ClassicGroupState::PreparingRebalance)
         }
-        StreamsGroupState::Reconciling => (ConsumerGroupState::Reconciling, GroupState::CompletingRebalance),
-        StreamsGroupState::Stable => (ConsumerGroupState::Stable, GroupState::Stable),
+        StreamsGroupState::Reconciling => (ConsumerGroupState::Reconciling, ClassicGroupState::CompletingRebalance),
+        StreamsGroupState::Stable => (ConsumerGroupState::Stable, ClassicGroupState::Stable),
     };
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
         state: nearest,
         state_ends_at: None,
-        consumer: Some(ConsumerSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
+        consumer: Some(ConsumerGroupSnapshot { state, epoch: group.epoch(), target_epoch: group.target_epoch() }),
         protocol_type: Some(Arc::from(STREAMS_GROUP_TYPE)),
         protocol: Some(Arc::from("sticky")),
         generation: group.epoch(),
@@ -336,7 +337,7 @@ fn streams_snapshot(
 }
 
 /// The tasks as `SUBTOPOLOGY_PARTITION`, with the role of those that are not active.
-fn task_names(tasks: &TaskSet) -> Vec<String> {
+fn task_names(tasks: &TasksByRole) -> Vec<String> {
     let roles = [(&tasks.active, ""), (&tasks.standby, " standby"), (&tasks.warmup, " warm-up")];
     roles
         .into_iter()
@@ -355,7 +356,7 @@ fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
 
 fn group_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
     let is_consumers = group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE);
-    let member = |member: &ClassicGroupMember| MemberSnapshot {
+    let member = |member: &ClassicGroupMember| GroupMemberSnapshot {
         member: Arc::clone(&member.id),
         instance: member.instance.clone(),
         client_id: Arc::clone(&member.client_id),

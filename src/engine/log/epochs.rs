@@ -22,11 +22,11 @@ pub(super) struct EpochEntry {
 
 /// The epochs of a log, oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct EpochCache {
+pub(super) struct LeaderEpochCache {
     entries: Vec<EpochEntry>,
 }
 
-impl EpochCache {
+impl LeaderEpochCache {
     /// The entries, oldest first.
     pub(super) fn entries(&self) -> &[EpochEntry] {
         &self.entries
@@ -114,8 +114,8 @@ impl EpochCache {
         to.freeze()
     }
 
-    /// Reads [`EpochCache::encode`]; `None` if the bytes are invalid.
-    pub(super) fn decode(mut from: Bytes) -> Option<EpochCache> {
+    /// Reads [`LeaderEpochCache::encode`]; `None` if the bytes are invalid.
+    pub(super) fn decode(mut from: Bytes) -> Option<LeaderEpochCache> {
         if from.try_get_u8().ok()? != VERSION || !from.len().is_multiple_of(ENTRY_SIZE) {
             return None;
         }
@@ -129,7 +129,7 @@ impl EpochCache {
             }
             entries.push(entry);
         }
-        Some(EpochCache { entries })
+        Some(LeaderEpochCache { entries })
     }
 }
 
@@ -137,28 +137,28 @@ impl EpochCache {
 mod tests {
     use super::*;
 
-    fn cache(entries: &[(i32, i64)]) -> EpochCache {
-        let mut cache = EpochCache::default();
+    fn cache(entries: &[(i32, i64)]) -> LeaderEpochCache {
+        let mut cache = LeaderEpochCache::default();
         for &(epoch, start_offset) in entries {
             assert!(cache.assign(epoch, start_offset));
         }
         cache
     }
 
-    fn pairs(cache: &EpochCache) -> Vec<(i32, i64)> {
+    fn pairs(cache: &LeaderEpochCache) -> Vec<(i32, i64)> {
         cache.entries().iter().map(|entry| (entry.epoch, entry.start_offset)).collect()
     }
 
     #[test]
-    fn an_epoch_is_entered_once_and_replaces_what_contradicts_it() {
+    fn an_epoch_is_added_once_and_replaces_conflicting_entries() {
         let mut epochs = cache(&[(1, 0), (3, 10)]);
-        assert!(!epochs.assign(3, 12), "the epoch goes on");
+        assert!(!epochs.assign(3, 12), "the epoch continues");
         assert!(epochs.assign(5, 10), "epoch 3 had no records");
         assert_eq!(pairs(&epochs), [(1, 0), (5, 10)]);
         assert!(epochs.assign(4, 20), "a lower epoch further on: the higher one was never written");
         assert_eq!(pairs(&epochs), [(1, 0), (4, 20)]);
         assert!(!epochs.assign(4, 20) && !epochs.assign(-1, 30));
-        assert!(epochs.assign(6, 25) && epochs.assign(4, 25), "epoch 6 was never written, and 4 goes on");
+        assert!(epochs.assign(6, 25) && epochs.assign(4, 25), "epoch 6 was never written, and 4 continues");
         assert_eq!(pairs(&epochs), [(1, 0), (4, 20)]);
     }
 
@@ -170,16 +170,16 @@ mod tests {
             (end.epoch, end.end_offset)
         };
         assert_eq!(end(7), (7, 40), "the latest ends with the log");
-        assert_eq!(end(8), (-1, -1), "never heard of");
+        assert_eq!(end(8), (-1, -1), "an unknown epoch");
         assert_eq!(end(4), (4, 30));
         assert_eq!(end(6), (4, 30), "the largest epoch not above (KIP-279)");
         assert_eq!(end(1), (1, 5), "older than all known");
         assert_eq!(end(-1), (-1, -1));
-        assert_eq!(EpochCache::default().end_offset_for(0, 0), UNKNOWN_EPOCH_END);
+        assert_eq!(LeaderEpochCache::default().end_offset_for(0, 0), UNKNOWN_EPOCH_END);
     }
 
     #[test]
-    fn both_ends_are_cut_and_an_empty_epoch_at_the_end_goes() {
+    fn truncation_works_at_both_ends_and_removes_an_empty_last_epoch() {
         let mut epochs = cache(&[(2, 0), (4, 10), (7, 30)]);
         assert!(!epochs.truncate_from_end(31));
         assert!(epochs.truncate_from_end(30));
@@ -199,11 +199,11 @@ mod tests {
     fn decoding_round_trips_and_rejects_invalid_bytes() {
         let epochs = cache(&[(2, 0), (4, 10)]);
         let bytes = epochs.encode();
-        assert_eq!(EpochCache::decode(bytes.clone()), Some(epochs));
-        assert_eq!(EpochCache::decode(bytes.slice(..bytes.len() - 1)), None);
-        assert_eq!(EpochCache::decode(Bytes::from_static(&[9])), None);
+        assert_eq!(LeaderEpochCache::decode(bytes.clone()), Some(epochs));
+        assert_eq!(LeaderEpochCache::decode(bytes.slice(..bytes.len() - 1)), None);
+        assert_eq!(LeaderEpochCache::decode(Bytes::from_static(&[9])), None);
         let mut swapped = bytes.to_vec();
         swapped[1..25].rotate_left(12);
-        assert_eq!(EpochCache::decode(Bytes::from(swapped)), None);
+        assert_eq!(LeaderEpochCache::decode(Bytes::from(swapped)), None);
     }
 }

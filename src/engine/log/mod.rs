@@ -23,8 +23,8 @@ mod model_tests;
 #[cfg(test)]
 mod testing;
 
-pub use append::{AppendError, LogAppendInfo, RecordError};
-pub use cleaner::{CleanerStats, CleaningPass, CleaningProgress, LogToClean};
+pub use append::{AppendError, InvalidRecordError, LogAppendInfo};
+pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningProgress};
 pub use partition_log::PartitionLog;
 pub use producer_state::{ProducerSummary, is_commit_marker};
 pub use read::TimestampAndOffset;

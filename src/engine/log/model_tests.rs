@@ -2,14 +2,14 @@
 
 use crate::config::TopicConfig;
 use crate::log::testing::{TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
-use crate::testing::proptest_cases;
+use crate::testing::proptest_config;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::EpochEnd;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone)]
-enum Step {
+enum LogOperation {
     Plain {
         records: usize,
     },
@@ -49,21 +49,21 @@ enum Step {
     },
 }
 
-fn steps() -> impl Strategy<Value = Vec<Step>> {
+fn steps() -> impl Strategy<Value = Vec<LogOperation>> {
     let producer = 1..4_i64;
     let step = prop_oneof![
-        3 => (1..4_usize).prop_map(|records| Step::Plain { records }),
+        3 => (1..4_usize).prop_map(|records| LogOperation::Plain { records }),
         8 => (producer.clone(), 1..4_usize, any::<bool>())
-            .prop_map(|(producer, records, in_transaction)| Step::Next { producer, records, in_transaction }),
-        4 => (producer.clone(), 0..8_usize).prop_map(|(producer, back)| Step::Duplicate { producer, back }),
-        1 => producer.clone().prop_map(|producer| Step::Gap { producer }),
-        3 => (producer, any::<bool>()).prop_map(|(producer, commits)| Step::Marker { producer, commits }),
-        1 => Just(Step::BeginEpoch),
-        2 => (30..100_i64).prop_map(|percent| Step::Truncate { percent }),
-        1 => (0..40_i64).prop_map(|percent| Step::Trim { percent }),
-        1 => Just(Step::Checkpoint),
-        2 => Just(Step::Persist),
-        1 => (0..100_usize).prop_map(|percent| Step::PowerLoss { percent }),
+            .prop_map(|(producer, records, in_transaction)| LogOperation::Next { producer, records, in_transaction }),
+        4 => (producer.clone(), 0..8_usize).prop_map(|(producer, back)| LogOperation::Duplicate { producer, back }),
+        1 => producer.clone().prop_map(|producer| LogOperation::Gap { producer }),
+        3 => (producer, any::<bool>()).prop_map(|(producer, commits)| LogOperation::Marker { producer, commits }),
+        1 => Just(LogOperation::BeginEpoch),
+        2 => (30..100_i64).prop_map(|percent| LogOperation::Truncate { percent }),
+        1 => (0..40_i64).prop_map(|percent| LogOperation::Trim { percent }),
+        1 => Just(LogOperation::Checkpoint),
+        2 => Just(LogOperation::Persist),
+        1 => (0..100_usize).prop_map(|percent| LogOperation::PowerLoss { percent }),
     ];
     prop::collection::vec(step, 1..60)
 }
@@ -78,13 +78,13 @@ struct ModelProducer {
 
 /// The batches of a log, and nothing else. Batches below the start stay: producers outlive them.
 #[derive(Debug, Clone, Default)]
-struct Model {
+struct LogModel {
     batches: Vec<(BatchHeader, bool)>,
     end: i64,
     start: i64,
 }
 
-impl Model {
+impl LogModel {
     fn producer(&self, id: i64) -> ModelProducer {
         let mut producer = ModelProducer::default();
         for (header, _) in self.batches.iter().filter(|(header, _)| header.producer_id == id) {
@@ -161,39 +161,41 @@ impl Model {
     }
 }
 
-struct ModelRun {
-    one: TestLog,
-    model: Model,
+struct ModelChecker {
+    fixture: TestLog,
+    model: LogModel,
     epoch: i32,
     /// The state of the log after each number of writes, for a power loss.
-    history: Vec<(usize, Model)>,
+    history: Vec<(usize, LogModel)>,
     persisted_ops: usize,
     /// Whether the log start offset has risen: then only a checkpoint has the state from below it.
     trimmed: bool,
 }
 
-impl ModelRun {
-    fn new() -> ModelRun {
-        let one = TestLog::with_config(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
-        let ops = one.harness.store.ops().len();
-        let history = vec![(ops, Model::default())];
-        ModelRun { one, model: Model::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
+impl ModelChecker {
+    fn new() -> ModelChecker {
+        let fixture = TestLog::with_config(TopicConfig { segment_bytes: 600, ..TopicConfig::default() });
+        let ops = fixture.harness.store.ops().len();
+        let history = vec![(ops, LogModel::default())];
+        ModelChecker { fixture, model: LogModel::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
     }
 
     fn append_from_client(&mut self, batch: kafkarium_protocol::batch::Batch) -> Result<crate::log::LogAppendInfo, ()> {
-        let result = self.one.append(self.epoch, batch).map_err(|_| ())?;
+        let result = self.fixture.append(self.epoch, batch).map_err(|_| ())?;
         if !result.is_duplicate {
-            let stored = self.one.batches().last().expect("stored").header;
+            let stored = self.fixture.batches().last().expect("stored").header;
             assert_eq!(stored.base_offset, self.model.end);
             self.model.push(stored, false);
         }
         Ok(result)
     }
 
-    fn apply(&mut self, step: &Step) {
+    fn apply(&mut self, step: &LogOperation) {
         match *step {
-            Step::Plain { records } => _ = self.append_from_client(plain_batch(records)).expect("no rule forbids it"),
-            Step::Next { producer, records, in_transaction } => {
+            LogOperation::Plain { records } => {
+                _ = self.append_from_client(plain_batch(records)).expect("no rule forbids it")
+            }
+            LogOperation::Next { producer, records, in_transaction } => {
                 let known = self.model.producer(producer);
                 let sequence = self.model.next_sequence(producer);
                 let batch = match in_transaction || known.transaction.is_some() {
@@ -202,47 +204,47 @@ impl ModelRun {
                 };
                 assert!(!self.append_from_client(batch).expect("the next in order").is_duplicate);
             }
-            Step::Duplicate { producer, back } => self.append_duplicate(producer, back),
-            Step::Gap { producer } => {
+            LogOperation::Duplicate { producer, back } => self.append_duplicate(producer, back),
+            LogOperation::Gap { producer } => {
                 if !self.model.producer(producer).batches.is_empty() {
                     let sequence = self.model.next_sequence(producer) + 1;
                     self.append_from_client(transactional_batch(producer, 0, sequence, 1)).expect_err("a gap");
                 }
             }
-            Step::Marker { producer, commits } => {
-                self.one.append_internal(self.epoch, vec![marker(producer, 0, commits)]).expect("a marker");
-                self.model.push(self.one.batches().last().expect("stored").header, !commits);
+            LogOperation::Marker { producer, commits } => {
+                self.fixture.append_internal(self.epoch, vec![marker(producer, 0, commits)]).expect("a marker");
+                self.model.push(self.fixture.batches().last().expect("stored").header, !commits);
             }
-            Step::BeginEpoch => {
+            LogOperation::BeginEpoch => {
                 self.epoch += 1;
-                let (log, epoch) = (&mut self.one.log, self.epoch);
-                self.one.harness.step(|cx| log.begin_epoch(cx, epoch));
-                assert_eq!(self.one.log.last_epoch(), Some(epoch));
+                let (log, epoch) = (&mut self.fixture.log, self.epoch);
+                self.fixture.harness.step(|cx| log.begin_epoch(cx, epoch));
+                assert_eq!(self.fixture.log.last_epoch(), Some(epoch));
             }
-            Step::Truncate { percent } => {
+            LogOperation::Truncate { percent } => {
                 let end = self.model.start + (self.model.end - self.model.start) * percent / 100;
-                assert_eq!(self.one.truncate(end), end < self.model.end);
+                assert_eq!(self.fixture.truncate(end), end < self.model.end);
                 self.model.truncate(end);
                 self.epoch += 1;
             }
-            Step::Trim { percent } => {
+            LogOperation::Trim { percent } => {
                 let start = self.model.start + (self.model.end - self.model.start) * percent / 100;
-                self.trimmed |= self.one.trim(start);
+                self.trimmed |= self.fixture.trim(start);
                 self.model.start = start;
             }
-            Step::Checkpoint => {
-                let log = &mut self.one.log;
-                self.one.harness.step(|cx| log.checkpoint(cx));
+            LogOperation::Checkpoint => {
+                let log = &mut self.fixture.log;
+                self.fixture.harness.step(|cx| log.checkpoint(cx));
             }
-            Step::Persist => {
-                self.persisted_ops = self.one.harness.store.ops().len();
-                let seq = self.one.last_seq();
-                self.one.log.on_persisted(seq);
-                assert_eq!(self.one.log.persisted_end(), self.model.end);
+            LogOperation::Persist => {
+                self.persisted_ops = self.fixture.harness.store.ops().len();
+                let seq = self.fixture.last_seq();
+                self.fixture.log.on_persisted(seq);
+                assert_eq!(self.fixture.log.persisted_end(), self.model.end);
             }
-            Step::PowerLoss { percent } => self.power_loss(percent),
+            LogOperation::PowerLoss { percent } => self.power_loss(percent),
         }
-        self.history.push((self.one.harness.store.ops().len(), self.model.clone()));
+        self.history.push((self.fixture.harness.store.ops().len(), self.model.clone()));
     }
 
     fn append_duplicate(&mut self, producer: i64, back: usize) {
@@ -261,9 +263,9 @@ impl ModelRun {
 
     /// Restores the state after some step that follows the last persisted one, and keeps a part of the next step.
     fn power_loss(&mut self, percent: usize) {
-        let total = self.one.harness.store.ops().len();
+        let total = self.fixture.harness.store.ops().len();
         let ops = self.persisted_ops + (total - self.persisted_ops) * percent / 100;
-        let log_end_before = self.one.log.persisted_end();
+        let log_end_before = self.fixture.log.persisted_end();
         let index = self.history.partition_point(|(at, _)| *at <= ops) - 1;
         let (at, model) = self.history[index].clone();
         // Only cuts between steps; `recovery/tests.rs` tests cuts within one.
@@ -274,16 +276,16 @@ impl ModelRun {
         if exact != total {
             self.model = model;
         }
-        self.one.power_loss_after(exact);
+        self.fixture.power_loss_after(exact);
         self.history.truncate(index + 1);
         self.history.push((exact, self.model.clone()));
         self.persisted_ops = exact;
-        assert!(self.one.log.end_offset() >= log_end_before.min(self.model.end));
+        assert!(self.fixture.log.end_offset() >= log_end_before.min(self.model.end));
         self.epoch += 1;
     }
 
     fn check(&self) {
-        let (log, model) = (&self.one.log, &self.model);
+        let (log, model) = (&self.fixture.log, &self.model);
         assert_eq!((log.start_offset(), log.end_offset()), (model.start, model.end));
         assert!(model.start <= log.persisted_end() && log.persisted_end() <= model.end);
         for high_watermark in [model.start, (model.start + model.end) / 2, model.end] {
@@ -313,26 +315,26 @@ impl ModelRun {
     }
 
     fn check_recovery(&self) {
-        let (recovered, model) = (self.one.recovered(), &self.model);
+        let (recovered, model) = (self.fixture.recovered(), &self.model);
         assert_eq!((recovered.start_offset(), recovered.end_offset()), (model.start, model.end));
-        assert_eq!(recovered.producers, self.one.log.producers);
+        assert_eq!(recovered.producers, self.fixture.log.producers);
         if !self.trimmed {
             for epoch in 0..=self.epoch {
                 assert_eq!(recovered.epoch_end(epoch), model.epoch_end(epoch), "epoch {epoch}");
             }
-            assert_eq!(recovered.size_bytes(), self.one.log.size_bytes());
+            assert_eq!(recovered.size_bytes(), self.fixture.log.size_bytes());
         }
     }
 }
 
 proptest! {
-    #![proptest_config(proptest_cases(200))]
+    #![proptest_config(proptest_config(200))]
 
     #[test]
     fn the_log_agrees_with_its_model(steps in steps()) {
-        let mut run = ModelRun::new();
+        let mut run = ModelChecker::new();
         for step in &steps {
-            if run.trimmed && matches!(step, Step::Truncate { .. }) {
+            if run.trimmed && matches!(step, LogOperation::Truncate { .. }) {
                 // Truncates to before the only checkpoint with the producers from below the log start offset.
                 break;
             }

@@ -19,19 +19,19 @@ use std::collections::BTreeMap;
 /// The number of remembered batches per producer (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`), which is the maximum in
 /// flight.
 const BATCHES_TO_RETAIN: usize = 5;
-const BATCH_SIZE: usize = 24;
-const ENTRY_SIZE: usize = 34;
+const ENCODED_BATCH_BYTES: usize = 24;
+const ENCODED_ENTRY_BYTES: usize = 34;
 
 /// A remembered batch of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct BatchMetadata {
+pub(super) struct ProducerBatchMetadata {
     pub(super) last_sequence: i32,
     pub(super) last_offset: i64,
     pub(super) offset_delta: i32,
     pub(super) timestamp: i64,
 }
 
-impl BatchMetadata {
+impl ProducerBatchMetadata {
     /// The sequence number of its first record; numbers wrap from the maximum to zero.
     fn first_sequence(&self) -> i32 {
         let first = i64::from(self.last_sequence) - i64::from(self.offset_delta);
@@ -46,17 +46,17 @@ impl BatchMetadata {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct ProducerEntry {
+struct ProducerStateEntry {
     epoch: i16,
-    batches: Vec<BatchMetadata>,
+    batches: Vec<ProducerBatchMetadata>,
     last_timestamp: i64,
     coordinator_epoch: i32,
     transaction_first_offset: Option<i64>,
 }
 
-impl ProducerEntry {
-    fn new(epoch: i16) -> ProducerEntry {
-        ProducerEntry {
+impl ProducerStateEntry {
+    fn new(epoch: i16) -> ProducerStateEntry {
+        ProducerStateEntry {
             epoch,
             batches: Vec::new(),
             last_timestamp: -1,
@@ -147,9 +147,9 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
     EndTxnMarker::from_batch(batch).map(|marker| marker.is_commit)
 }
 
-/// A marker of which only the header was applied; [`ProducerState::resolve_marker`] adds its content.
+/// A marker of which only the header was applied; [`ProducerStateManager::resolve_marker`] adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct UnresolvedMarker {
+pub(super) struct UnresolvedTxnMarker {
     pub(super) offset: i64,
     producer_id: i64,
     /// First offset of the transaction, and the last stable offset after it; `None` if none was open.
@@ -158,13 +158,13 @@ pub(super) struct UnresolvedMarker {
 
 /// The producers of a log and their transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct ProducerState {
+pub(super) struct ProducerStateManager {
     // Boxed, because a map's node allocates eleven entries at once, and most logs have one or two producers.
-    producers: BTreeMap<i64, Box<ProducerEntry>>,
+    producers: BTreeMap<i64, Box<ProducerStateEntry>>,
     pub(super) transactions: TransactionIndex,
 }
 
-impl ProducerState {
+impl ProducerStateManager {
     pub(super) fn is_empty(&self) -> bool {
         self.producers.is_empty() && self.transactions.is_empty()
     }
@@ -175,7 +175,7 @@ impl ProducerState {
     }
 
     /// The batch that this one repeats, if it is one of the last five: same epoch, same first and last sequence number.
-    pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+    pub(super) fn find_duplicate(&self, header: &BatchHeader) -> Option<ProducerBatchMetadata> {
         let producer = self.producers.get(&header.producer_id)?;
         if producer.epoch != header.producer_epoch {
             return None;
@@ -214,7 +214,7 @@ impl ProducerState {
     }
 
     /// Checks a producer's batch. Sequence numbers are checked for clients only (`AppendOrigin.CLIENT`).
-    pub(super) fn check(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
+    pub(super) fn check_batch(&self, header: &BatchHeader, from_client: bool) -> Result<(), ProducerStateError> {
         let reject = |code, message: String| Err(ProducerStateError { code, message });
         let Some(producer) = self.producers.get(&header.producer_id) else { return Ok(()) };
         let (id, epoch) = (header.producer_id, header.producer_epoch);
@@ -258,12 +258,13 @@ impl ProducerState {
     }
 
     /// Adds an appended batch. A marker has to be resolved afterwards.
-    pub(super) fn apply(&mut self, header: &BatchHeader) -> Option<UnresolvedMarker> {
+    pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<UnresolvedTxnMarker> {
         if !header.has_producer() {
             return None;
         }
         let id = header.producer_id;
-        let producer = self.producers.entry(id).or_insert_with(|| Box::new(ProducerEntry::new(header.producer_epoch)));
+        let producer =
+            self.producers.entry(id).or_insert_with(|| Box::new(ProducerStateEntry::new(header.producer_epoch)));
         producer.update_epoch(header.producer_epoch);
         producer.last_timestamp = header.max_timestamp;
         if header.is_control() {
@@ -273,12 +274,12 @@ impl ProducerState {
             let offset = header.last_offset();
             let first = producer.transaction_first_offset.take();
             let transaction = first.map(|first| (first, self.transactions.end(id, first, offset)));
-            return Some(UnresolvedMarker { offset, producer_id: id, transaction });
+            return Some(UnresolvedTxnMarker { offset, producer_id: id, transaction });
         }
         if producer.batches.len() == BATCHES_TO_RETAIN {
             producer.batches.remove(0);
         }
-        producer.batches.push(BatchMetadata {
+        producer.batches.push(ProducerBatchMetadata {
             last_sequence: header.last_sequence(),
             last_offset: header.last_offset(),
             offset_delta: header.last_offset_delta,
@@ -294,7 +295,7 @@ impl ProducerState {
     }
 
     /// Adds the content of an applied marker. In the order of offsets.
-    pub(super) fn resolve_marker(&mut self, unresolved: UnresolvedMarker, marker: EndTxnMarker) {
+    pub(super) fn resolve_marker(&mut self, unresolved: UnresolvedTxnMarker, marker: EndTxnMarker) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
@@ -356,20 +357,20 @@ impl ProducerState {
         self.transactions.encode(to);
     }
 
-    pub(super) fn decode(from: &mut Bytes) -> Option<ProducerState> {
+    pub(super) fn decode(from: &mut Bytes) -> Option<ProducerStateManager> {
         let mut producers = BTreeMap::new();
         let mut open = Vec::new();
-        for _ in 0..read_count(from, ENTRY_SIZE)? {
-            if from.len() < ENTRY_SIZE {
+        for _ in 0..read_count(from, ENCODED_ENTRY_BYTES)? {
+            if from.len() < ENCODED_ENTRY_BYTES {
                 return None;
             }
             let id = from.get_i64();
-            let mut producer = ProducerEntry::new(from.get_i16());
+            let mut producer = ProducerStateEntry::new(from.get_i16());
             producer.last_timestamp = from.get_i64();
             producer.coordinator_epoch = from.get_i32();
             producer.transaction_first_offset = Some(from.get_i64()).filter(|&first| first >= 0);
-            for _ in 0..read_count(from, BATCH_SIZE)? {
-                producer.batches.push(BatchMetadata {
+            for _ in 0..read_count(from, ENCODED_BATCH_BYTES)? {
+                producer.batches.push(ProducerBatchMetadata {
                     last_sequence: from.get_i32(),
                     last_offset: from.get_i64(),
                     offset_delta: from.get_i32(),
@@ -383,7 +384,7 @@ impl ProducerState {
         for (id, first) in open {
             transactions.begin(id, first);
         }
-        Some(ProducerState { producers, transactions })
+        Some(ProducerStateManager { producers, transactions })
     }
 }
 
@@ -394,22 +395,23 @@ mod tests {
 
     /// A batch of producer 7.
     fn header(epoch: i16, base_sequence: i32, records: i32, base_offset: i64) -> BatchHeader {
-        let batch = BatchBuilder::new().producer(7, epoch, base_sequence).value(100, b"v").build().expect("a batch");
+        let batch =
+            BatchBuilder::new().producer(7, epoch, base_sequence).with_value(100, b"v").build().expect("a batch");
         BatchHeader { base_offset, last_offset_delta: records - 1, record_count: records, ..batch.header }
     }
 
-    fn code(state: &ProducerState, header: &BatchHeader) -> ErrorCode {
-        state.check(header, true).map_or_else(|error| error.code, |()| ErrorCode::None)
+    fn code(state: &ProducerStateManager, header: &BatchHeader) -> ErrorCode {
+        state.check_batch(header, true).map_or_else(|error| error.code, |()| ErrorCode::None)
     }
 
     #[test]
     fn the_last_five_batches_are_recognised_exactly() {
-        let mut state = ProducerState::default();
+        let mut state = ProducerStateManager::default();
         for i in 0..6 {
             let next = header(0, i * 2, 2, i64::from(i) * 10);
             assert_eq!(code(&state, &next), ErrorCode::None);
             assert_eq!(state.find_duplicate(&next), None);
-            state.apply(&next);
+            state.apply_header(&next);
         }
         assert_eq!(state.find_duplicate(&header(0, 2, 2, 0)).map(|batch| batch.first_offset()), Some(10));
         assert_eq!(state.find_duplicate(&header(0, 10, 2, 0)).map(|batch| batch.last_offset), Some(51));
@@ -421,26 +423,26 @@ mod tests {
 
     #[test]
     fn gaps_old_epochs_and_new_epochs_that_do_not_begin_at_zero_are_refused() {
-        let mut state = ProducerState::default();
+        let mut state = ProducerStateManager::default();
         assert_eq!(code(&state, &header(3, 44, 1, 0)), ErrorCode::None, "unknown producers begin anywhere");
-        state.apply(&header(3, 44, 1, 0));
+        state.apply_header(&header(3, 44, 1, 0));
         assert_eq!(code(&state, &header(3, 46, 1, 1)), ErrorCode::OutOfOrderSequenceNumber);
         assert_eq!(code(&state, &header(3, 45, 1, 1)), ErrorCode::None);
         assert_eq!(code(&state, &header(2, 45, 1, 1)), ErrorCode::InvalidProducerEpoch);
         assert_eq!(code(&state, &header(4, 45, 1, 1)), ErrorCode::OutOfOrderSequenceNumber);
         assert_eq!(code(&state, &header(4, 0, 1, 1)), ErrorCode::None);
-        state.check(&header(3, 99, 1, 1), false).expect("coordinators have no sequence numbers");
+        state.check_batch(&header(3, 99, 1, 1), false).expect("coordinators have no sequence numbers");
     }
 
     #[test]
     fn sequence_numbers_wrap_to_zero() {
-        let mut state = ProducerState::default();
-        state.apply(&header(0, i32::MAX - 1, 2, 0));
+        let mut state = ProducerStateManager::default();
+        state.apply_header(&header(0, i32::MAX - 1, 2, 0));
         assert_eq!(code(&state, &header(0, 0, 1, 2)), ErrorCode::None);
         assert_eq!(code(&state, &header(0, 1, 1, 2)), ErrorCode::OutOfOrderSequenceNumber);
-        let mut state = ProducerState::default();
+        let mut state = ProducerStateManager::default();
         let across = header(0, i32::MAX, 3, 0);
-        state.apply(&across);
+        state.apply_header(&across);
         assert_eq!(state.summaries().next().map(|producer| producer.last_sequence), Some(1));
         assert_eq!(state.find_duplicate(&across).map(|batch| batch.first_offset()), Some(0));
         assert_eq!(code(&state, &header(0, 2, 1, 3)), ErrorCode::None);
@@ -448,15 +450,15 @@ mod tests {
 
     #[test]
     fn a_marker_ends_the_transaction_and_bumps_the_epoch() {
-        let mut state = ProducerState::default();
+        let mut state = ProducerStateManager::default();
         let data = BatchHeader { attributes: 0x10, ..header(0, 0, 2, 10) };
-        state.apply(&data);
+        state.apply_header(&data);
         assert_eq!(state.transactions.first_unstable_offset(100), Some(10));
         assert_eq!(code(&state, &header(0, 2, 1, 12)), ErrorCode::InvalidTxnState);
         state.expire(i64::MAX);
         assert!(!state.is_empty(), "an open transaction keeps its producer");
         let marker = BatchHeader { attributes: 0x30, base_sequence: -1, ..header(1, 0, 1, 12) };
-        let unresolved = state.apply(&marker).expect("a marker");
+        let unresolved = state.apply_header(&marker).expect("a marker");
         let abort_marker = |coordinator_epoch| EndTxnMarker { is_commit: false, coordinator_epoch };
         state.resolve_marker(unresolved, abort_marker(4));
         assert_eq!(state.transactions.first_unstable_offset(13), None);
@@ -483,15 +485,15 @@ mod tests {
 
     #[test]
     fn encoding_round_trips() {
-        let mut state = ProducerState::default();
-        state.apply(&BatchHeader { attributes: 0x10, ..header(0, 0, 2, 10) });
-        state.apply(&BatchHeader { producer_id: 9, ..header(0, 5, 1, 12) });
+        let mut state = ProducerStateManager::default();
+        state.apply_header(&BatchHeader { attributes: 0x10, ..header(0, 0, 2, 10) });
+        state.apply_header(&BatchHeader { producer_id: 9, ..header(0, 5, 1, 12) });
         let mut bytes = BytesMut::new();
         state.encode(&mut bytes);
         let bytes = bytes.freeze();
-        assert_eq!(ProducerState::decode(&mut bytes.clone()), Some(state));
+        assert_eq!(ProducerStateManager::decode(&mut bytes.clone()), Some(state));
         for cut in 0..bytes.len() {
-            assert_eq!(ProducerState::decode(&mut bytes.slice(..cut)), None, "cut at {cut}");
+            assert_eq!(ProducerStateManager::decode(&mut bytes.slice(..cut)), None, "cut at {cut}");
         }
     }
 }

@@ -10,10 +10,10 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeMap;
 
-const SEGMENT_SIZE: usize = 40;
+const ENCODED_SEGMENT_BYTES: usize = 40;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Segment {
+pub(super) struct LogSegment {
     pub(super) base_offset: i64,
     /// The size of its batches.
     pub(super) size_bytes: u64,
@@ -26,9 +26,9 @@ pub(super) struct Segment {
     written_ms: i64,
 }
 
-impl Segment {
-    fn new(base_offset: i64) -> Segment {
-        Segment { base_offset, size_bytes: 0, max_timestamp: -1, first_timestamp: -1, written_ms: 0 }
+impl LogSegment {
+    fn new(base_offset: i64) -> LogSegment {
+        LogSegment { base_offset, size_bytes: 0, max_timestamp: -1, first_timestamp: -1, written_ms: 0 }
     }
 
     /// The time of its first record, in milliseconds, if known; `max.compaction.lag.ms` counts from it.
@@ -47,19 +47,19 @@ impl Segment {
 
 /// The segments of a log, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Segments {
-    list: Vec<Segment>,
+pub(super) struct LogSegments {
+    list: Vec<LogSegment>,
     size_bytes: u64,
     segment_bytes: u64,
     segment_ms: u64,
 }
 
-impl Segments {
+impl LogSegments {
     /// One empty segment.
-    pub(super) fn new(base_offset: i64) -> Segments {
+    pub(super) fn new(base_offset: i64) -> LogSegments {
         let defaults = TopicConfig::default();
-        Segments {
-            list: vec![Segment::new(base_offset)],
+        LogSegments {
+            list: vec![LogSegment::new(base_offset)],
             size_bytes: 0,
             segment_bytes: defaults.segment_bytes,
             segment_ms: defaults.segment_ms,
@@ -76,7 +76,7 @@ impl Segments {
     }
 
     /// The end offset of a segment: the next one's base offset. The active one has no end.
-    pub(super) fn end_offset_of(&self, segment: &Segment) -> i64 {
+    pub(super) fn end_offset_of(&self, segment: &LogSegment) -> i64 {
         let after = self.list.partition_point(|other| other.base_offset <= segment.base_offset);
         self.list.get(after).map_or(i64::MAX, |next| next.base_offset)
     }
@@ -91,7 +91,7 @@ impl Segments {
     /// to `segment.bytes` (`Cleaner.groupSegmentsBySize`).
     pub(super) fn apply_compaction(&mut self, left: &BTreeMap<i64, u64>, end: i64) {
         let active = self.list.last().expect("a log has a segment").base_offset;
-        let mut list: Vec<Segment> = Vec::with_capacity(self.list.len());
+        let mut list: Vec<LogSegment> = Vec::with_capacity(self.list.len());
         let ends: Vec<i64> = self.list.iter().map(|segment| self.end_offset_of(segment)).collect();
         for (mut segment, segment_end) in self.list.drain(..).zip(ends) {
             let is_done = segment_end <= end && segment.base_offset < active;
@@ -120,11 +120,11 @@ impl Segments {
         self.size_bytes
     }
 
-    pub(super) fn list(&self) -> &[Segment] {
+    pub(super) fn list(&self) -> &[LogSegment] {
         &self.list
     }
 
-    fn active(&mut self) -> &mut Segment {
+    fn active(&mut self) -> &mut LogSegment {
         self.list.last_mut().expect("a log has a segment")
     }
 
@@ -148,7 +148,7 @@ impl Segments {
     pub(super) fn roll(&mut self, base_offset: i64) {
         let active = self.active();
         if active.base_offset < base_offset {
-            self.list.push(Segment::new(base_offset));
+            self.list.push(LogSegment::new(base_offset));
         }
     }
 
@@ -176,7 +176,7 @@ impl Segments {
         let active = self.active();
         active.size_bytes = active.size_bytes.saturating_sub(rest);
         if active.size_bytes == 0 {
-            *active = Segment::new(active.base_offset.min(end_offset));
+            *active = LogSegment::new(active.base_offset.min(end_offset));
         }
         self.size_bytes = self.list.iter().map(|segment| segment.size_bytes).sum();
     }
@@ -191,7 +191,7 @@ impl Segments {
 
     /// Replaces all segments with an empty one.
     pub(super) fn reset(&mut self, base_offset: i64) {
-        self.list = vec![Segment::new(base_offset)];
+        self.list = vec![LogSegment::new(base_offset)];
         self.size_bytes = 0;
     }
 
@@ -206,12 +206,12 @@ impl Segments {
         }
     }
 
-    /// Reads [`Segments::encode`]; the bounds come from the topic's configuration.
-    pub(super) fn decode(from: &mut Bytes, config: &TopicConfig) -> Option<Segments> {
-        let count = read_count(from, SEGMENT_SIZE)?;
-        let mut list: Vec<Segment> = Vec::with_capacity(count);
+    /// Reads [`LogSegments::encode`]; the bounds come from the topic's configuration.
+    pub(super) fn decode(from: &mut Bytes, config: &TopicConfig) -> Option<LogSegments> {
+        let count = read_count(from, ENCODED_SEGMENT_BYTES)?;
+        let mut list: Vec<LogSegment> = Vec::with_capacity(count);
         for _ in 0..count {
-            list.push(Segment {
+            list.push(LogSegment {
                 base_offset: from.get_i64(),
                 size_bytes: from.get_u64(),
                 max_timestamp: from.get_i64(),
@@ -222,7 +222,7 @@ impl Segments {
         let rises = list.is_sorted_by(|a, b| a.base_offset < b.base_offset);
         let size_bytes = list.iter().try_fold(0_u64, |sum, segment| sum.checked_add(segment.size_bytes))?;
         let (segment_bytes, segment_ms) = (config.segment_bytes, config.segment_ms);
-        (rises && !list.is_empty()).then_some(Segments { list, size_bytes, segment_bytes, segment_ms })
+        (rises && !list.is_empty()).then_some(LogSegments { list, size_bytes, segment_bytes, segment_ms })
     }
 }
 
@@ -236,11 +236,11 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn header(base_offset: i64, timestamp: i64) -> BatchHeader {
-        BatchBuilder::new().base_offset(base_offset).value(timestamp, b"v").build().expect("a batch").header
+        BatchBuilder::new().base_offset(base_offset).with_value(timestamp, b"v").build().expect("a batch").header
     }
 
-    fn filled(config: &TopicConfig, timestamps: &[i64]) -> Segments {
-        let mut segments = Segments::new(0);
+    fn segments_with(config: &TopicConfig, timestamps: &[i64]) -> LogSegments {
+        let mut segments = LogSegments::new(0);
         segments.configure(config);
         for (offset, &timestamp) in (0..).zip(timestamps) {
             let header = header(offset, timestamp);
@@ -252,7 +252,7 @@ mod tests {
         segments
     }
 
-    fn base_offsets(segments: &Segments) -> Vec<i64> {
+    fn base_offsets(segments: &LogSegments) -> Vec<i64> {
         segments.list().iter().map(|segment| segment.base_offset).collect()
     }
 
@@ -260,20 +260,20 @@ mod tests {
     fn a_segment_rolls_by_size_and_by_the_time_it_spans() {
         let size = batch_size(&header(0, 1));
         let by_size = TopicConfig { segment_bytes: 2 * size, ..TopicConfig::default() };
-        assert_eq!(base_offsets(&filled(&by_size, &[1; 5])), [0, 2, 4]);
+        assert_eq!(base_offsets(&segments_with(&by_size, &[1; 5])), [0, 2, 4]);
         let by_time = TopicConfig { segment_ms: 10, ..TopicConfig::default() };
-        assert_eq!(base_offsets(&filled(&by_time, &[100, 110, 111, 90, 122])), [0, 2, 4]);
-        let mut segments = filled(&TopicConfig::default(), &[1]);
+        assert_eq!(base_offsets(&segments_with(&by_time, &[100, 110, 111, 90, 122])), [0, 2, 4]);
+        let mut segments = segments_with(&TopicConfig::default(), &[1]);
         assert!(segments.needs_roll(&header(i64::from(i32::MAX) + 1, 1)));
         segments.reset(9);
         assert!(!segments.needs_roll(&header(9, 1)), "an empty segment never rolls");
     }
 
     #[test]
-    fn cutting_keeps_the_sizes_right() {
+    fn truncation_keeps_the_sizes_correct() {
         let size = batch_size(&header(0, 1));
         let config = TopicConfig { segment_bytes: 2 * size, ..TopicConfig::default() };
-        let mut segments = filled(&config, &[1; 6]);
+        let mut segments = segments_with(&config, &[1; 6]);
         segments.truncate(3, 3 * size);
         assert_eq!((base_offsets(&segments), segments.size_bytes()), (vec![0, 2], 3 * size));
         segments.trim(1);
@@ -287,14 +287,14 @@ mod tests {
     #[test]
     fn retention_counts_from_timestamps_else_from_the_time_of_writing() {
         let config = TopicConfig::default();
-        assert_eq!(filled(&config, &[7, 3]).list()[0].retention_timestamp(), Some(7));
-        assert_eq!(filled(&config, &[-1]).list()[0].retention_timestamp(), Some(50));
-        assert_eq!(Segment::new(0).retention_timestamp(), None);
-        let segments = filled(&config, &[7, 3]);
+        assert_eq!(segments_with(&config, &[7, 3]).list()[0].retention_timestamp(), Some(7));
+        assert_eq!(segments_with(&config, &[-1]).list()[0].retention_timestamp(), Some(50));
+        assert_eq!(LogSegment::new(0).retention_timestamp(), None);
+        let segments = segments_with(&config, &[7, 3]);
         let mut bytes = BytesMut::new();
         segments.encode(&mut bytes);
         let bytes = bytes.freeze();
-        assert_eq!(Segments::decode(&mut bytes.clone(), &config), Some(segments));
-        assert_eq!(Segments::decode(&mut bytes.slice(..30), &config), None);
+        assert_eq!(LogSegments::decode(&mut bytes.clone(), &config), Some(segments));
+        assert_eq!(LogSegments::decode(&mut bytes.slice(..30), &config), None);
     }
 }

@@ -1,11 +1,11 @@
 //! A log for the tests of this folder: appends in one line, and restarts after any loss.
 
 use crate::config::TopicConfig;
-use crate::io::{LogRead, StorageOp};
+use crate::io::{LogReader, StorageOp};
 use crate::log::append::{AppendError, LogAppendInfo};
 use crate::log::partition_log::PartitionLog;
 use crate::observe::TruncationReason;
-use crate::testing::{Harness, MemoryStore};
+use crate::testing::{MemoryStore, StepHarness};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::BatchBuilder;
@@ -16,7 +16,7 @@ pub(super) const PARTITION: PartitionId = PartitionId { topic: TopicId(uuid::Uui
 /// A log with its store and its topic's configuration.
 #[derive(Debug, Clone)]
 pub(super) struct TestLog {
-    pub(super) harness: Harness,
+    pub(super) harness: StepHarness,
     pub(super) log: PartitionLog,
     pub(super) config: TopicConfig,
 }
@@ -27,7 +27,7 @@ impl TestLog {
     }
 
     pub(super) fn with_config(config: TopicConfig) -> TestLog {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let mut log = harness.step(|cx| PartitionLog::create(cx, LOG, PARTITION, "t"));
         log.configure(&config);
         TestLog { harness, log, config }
@@ -46,7 +46,7 @@ impl TestLog {
     }
 
     /// Appends records without a producer.
-    pub(super) fn fill(&mut self, epoch: i32, records: usize) {
+    pub(super) fn append_plain(&mut self, epoch: i32, records: usize) {
         self.append(epoch, plain_batch(records)).expect("a batch without fault");
     }
 
@@ -58,7 +58,7 @@ impl TestLog {
 
     pub(super) fn trim(&mut self, start_offset: i64) -> bool {
         let log = &mut self.log;
-        self.harness.step(|cx| log.trim(cx, start_offset))
+        self.harness.step(|cx| log.advance_start_offset(cx, start_offset))
     }
 
     /// The sequence number of the last step that wrote.
@@ -79,7 +79,7 @@ impl TestLog {
     /// Restarts after a power loss that left the first writes only.
     pub(super) fn power_loss_after(&mut self, ops: usize) {
         let left: Vec<StorageOp> = self.harness.store.ops()[..ops].to_vec();
-        self.harness.store = MemoryStore::replayed(&left);
+        self.harness.store = MemoryStore::from_ops(&left);
         self.log = self.recovered();
     }
 
@@ -103,13 +103,13 @@ pub(super) fn plain_batch(records: usize) -> Batch {
 
 /// A client's batch without a producer, with these timestamps.
 pub(super) fn batch_at_times(timestamps: &[i64]) -> Batch {
-    let builder = timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.value(time, b"value"));
+    let builder = timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.with_value(time, b"value"));
     builder.build().expect("a batch")
 }
 
 fn producer_builder(id: i64, epoch: i16, base_sequence: i32, records: usize) -> BatchBuilder {
     let builder = BatchBuilder::new().producer(id, epoch, base_sequence);
-    (0..records).fold(builder, |builder, _| builder.value(NOW_MS, b"value"))
+    (0..records).fold(builder, |builder, _| builder.with_value(NOW_MS, b"value"))
 }
 
 /// A client's batch of an idempotent producer.

@@ -13,7 +13,7 @@ const ENTRIES_MAX: usize = 256;
 const ENTRY_SIZE: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct TimeEntry {
+struct TimeIndexEntry {
     max_timestamp: i64,
     last_offset: i64,
 }
@@ -21,7 +21,7 @@ struct TimeEntry {
 /// The time index of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct TimeIndex {
-    entries: Vec<TimeEntry>,
+    entries: Vec<TimeIndexEntry>,
     /// The largest timestamp so far; −1 if none.
     max_timestamp: i64,
     bytes_since_entry: u64,
@@ -40,7 +40,7 @@ impl TimeIndex {
         self.max_timestamp
     }
 
-    /// A batch is at the end of the log.
+    /// Adds a batch that was appended to the log.
     pub(super) fn append(&mut self, header: &BatchHeader) {
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
         self.bytes_since_entry += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
@@ -48,7 +48,7 @@ impl TimeIndex {
             return;
         }
         self.bytes_since_entry = 0;
-        self.entries.push(TimeEntry { max_timestamp: self.max_timestamp, last_offset: header.last_offset() });
+        self.entries.push(TimeIndexEntry { max_timestamp: self.max_timestamp, last_offset: header.last_offset() });
         if self.entries.len() >= ENTRIES_MAX {
             // The later entry of each pair stays, because it is valid for both.
             let mut position = 0;
@@ -83,7 +83,7 @@ impl TimeIndex {
         self.entries.last().map(|entry| entry.last_offset + 1)
     }
 
-    /// The log starts at an offset.
+    /// Removes the entries below a new log start offset.
     pub(super) fn trim(&mut self, start_offset: i64) {
         let removed = self.entries.partition_point(|entry| entry.last_offset < start_offset);
         self.entries.drain(..removed);
@@ -105,8 +105,8 @@ impl TimeIndex {
         let bytes_since_entry = from.try_get_u64().ok()?;
         let stride_bytes = from.try_get_u64().ok()?.max(FIRST_STRIDE_BYTES);
         let count = read_count(from, ENTRY_SIZE)?;
-        let entries: Vec<TimeEntry> =
-            (0..count).map(|_| TimeEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() }).collect();
+        let entries: Vec<TimeIndexEntry> =
+            (0..count).map(|_| TimeIndexEntry { max_timestamp: from.get_i64(), last_offset: from.get_i64() }).collect();
         let rises = entries.is_sorted_by(|a, b| a.max_timestamp <= b.max_timestamp && a.last_offset < b.last_offset);
         rises.then_some(TimeIndex { entries, max_timestamp, bytes_since_entry, stride_bytes })
     }
@@ -119,11 +119,12 @@ mod tests {
 
     /// A batch of one stride.
     fn header(offset: i64, timestamp: i64) -> BatchHeader {
-        let header = BatchBuilder::new().base_offset(offset).value(timestamp, b"v").build().expect("a batch").header;
+        let header =
+            BatchBuilder::new().base_offset(offset).with_value(timestamp, b"v").build().expect("a batch").header;
         BatchHeader { length: 64 * 1024, ..header }
     }
 
-    fn filled(timestamps: impl IntoIterator<Item = i64>) -> TimeIndex {
+    fn index_with(timestamps: impl IntoIterator<Item = i64>) -> TimeIndex {
         let mut index = TimeIndex::default();
         for (offset, timestamp) in (0..).zip(timestamps) {
             index.append(&header(offset, timestamp));
@@ -133,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_search_starts_after_all_earlier_timestamps_whatever_their_order() {
-        let index = filled([10, 50, 20, 30, 60]);
+        let index = index_with([10, 50, 20, 30, 60]);
         assert_eq!(index.search_start(10), None);
         assert_eq!(index.search_start(11), Some(1));
         assert_eq!(index.search_start(50), Some(1));
@@ -143,8 +144,8 @@ mod tests {
     }
 
     #[test]
-    fn it_stays_bounded_and_right() {
-        let index = filled(0..5_000);
+    fn the_index_stays_bounded_and_correct() {
+        let index = index_with(0..5_000);
         assert!(index.entries.len() < ENTRIES_MAX && index.entries.len() > ENTRIES_MAX / 4);
         for target in [1, 700, 2_500, 4_999] {
             let from = index.search_start(target).unwrap_or(0);
@@ -154,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_truncated_end_forgets_its_largest_timestamp() {
-        let mut index = filled([10, 20, 90]);
+        let mut index = index_with([10, 20, 90]);
         assert_eq!((index.max_timestamp(), index.truncate(2)), (90, Some(2)));
         assert_eq!((index.max_timestamp(), index.search_start(20)), (20, Some(1)));
         index.trim(1);

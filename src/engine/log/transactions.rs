@@ -35,13 +35,13 @@ struct UnreplicatedTxn {
 pub(super) struct TransactionIndex {
     /// First offset and producer of each open transaction.
     open: BTreeSet<(i64, i64)>,
-    ended: VecDeque<UnreplicatedTxn>,
+    unreplicated: VecDeque<UnreplicatedTxn>,
     aborted: Vec<AbortedTransaction>,
 }
 
 impl TransactionIndex {
     pub(super) fn is_empty(&self) -> bool {
-        self.open.is_empty() && self.ended.is_empty() && self.aborted.is_empty()
+        self.open.is_empty() && self.unreplicated.is_empty() && self.aborted.is_empty()
     }
 
     /// Adds a transaction with the offset of its first record.
@@ -52,7 +52,7 @@ impl TransactionIndex {
     /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated log.
     pub(super) fn end(&mut self, producer_id: i64, first_offset: i64, marker_offset: i64) -> i64 {
         self.open.remove(&(first_offset, producer_id));
-        self.ended.push_back(UnreplicatedTxn { first_offset, marker_offset });
+        self.unreplicated.push_back(UnreplicatedTxn { first_offset, marker_offset });
         self.open.first().map_or(marker_offset + 1, |&(first, _)| first)
     }
 
@@ -63,8 +63,8 @@ impl TransactionIndex {
 
     /// The first offset below a high watermark whose transaction is undecided, if there is one.
     pub(super) fn first_unstable_offset(&self, high_watermark: i64) -> Option<i64> {
-        let replicated = self.ended.partition_point(|ended| ended.marker_offset < high_watermark);
-        let ended = self.ended.range(replicated..).map(|ended| ended.first_offset).min();
+        let replicated = self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
+        let ended = self.unreplicated.range(replicated..).map(|ended| ended.first_offset).min();
         let open = self.open.first().map(|&(first, _)| first);
         match (ended, open) {
             (Some(ended), Some(open)) => Some(ended.min(open)),
@@ -74,8 +74,8 @@ impl TransactionIndex {
 
     /// Drops transactions that a high watermark has decided, which is final.
     pub(super) fn remove_replicated(&mut self, high_watermark: i64) {
-        let replicated = self.ended.partition_point(|ended| ended.marker_offset < high_watermark);
-        self.ended.drain(..replicated);
+        let replicated = self.unreplicated.partition_point(|ended| ended.marker_offset < high_watermark);
+        self.unreplicated.drain(..replicated);
     }
 
     /// The log start offset has risen: drops transactions that ended before it.
@@ -107,8 +107,8 @@ impl TransactionIndex {
 
     pub(super) fn encode(&self, to: &mut BytesMut) {
         // The producers contain the open transactions.
-        put_count(to, self.ended.len());
-        for ended in &self.ended {
+        put_count(to, self.unreplicated.len());
+        for ended in &self.unreplicated {
             to.put_i64(ended.first_offset);
             to.put_i64(ended.marker_offset);
         }
@@ -122,9 +122,9 @@ impl TransactionIndex {
     }
 
     pub(super) fn decode(from: &mut Bytes) -> Option<TransactionIndex> {
-        let mut ended = VecDeque::new();
+        let mut unreplicated = VecDeque::new();
         for _ in 0..read_count(from, 16)? {
-            ended.push_back(UnreplicatedTxn { first_offset: from.get_i64(), marker_offset: from.get_i64() });
+            unreplicated.push_back(UnreplicatedTxn { first_offset: from.get_i64(), marker_offset: from.get_i64() });
         }
         let mut aborted = Vec::new();
         for _ in 0..read_count(from, 32)? {
@@ -135,7 +135,7 @@ impl TransactionIndex {
                 last_stable_offset: from.get_i64(),
             });
         }
-        Some(TransactionIndex { open: BTreeSet::new(), ended, aborted })
+        Some(TransactionIndex { open: BTreeSet::new(), unreplicated, aborted })
     }
 }
 

@@ -11,7 +11,7 @@ use crate::io::{Ctx, Wake};
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
-use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, Role, SentRequest};
+use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest};
 use crate::rpc::Rpc;
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
@@ -47,13 +47,13 @@ impl CandidateState {
     }
 
     /// When this attempt ends, or the next one begins.
-    pub(super) fn timer(&self) -> Wake {
+    pub(super) fn election_timer(&self) -> Wake {
         let reason = if self.is_lost { "election backoff" } else { "election timeout" };
         Wake { at: self.deadline, reason }
     }
 
     pub(super) fn next_wake(&self, can_request: bool) -> Wake {
-        let deadline = self.timer();
+        let deadline = self.election_timer();
         if self.is_lost || !can_request {
             return deadline;
         }
@@ -71,7 +71,7 @@ impl Quorum {
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
         let mut state = CandidateState::new(cx.now, deadline);
         state.granted.insert(self.me);
-        self.transition_to(cx, Role::Prospective(state), reason);
+        self.transition_to(cx, RoleState::Prospective(state), reason);
         self.request_votes(cx, rpc);
     }
 
@@ -80,13 +80,13 @@ impl Quorum {
         self.election = ElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
         self.write_election(cx);
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, Role::Candidate(CandidateState::new(cx.now, deadline)), reason);
+        self.transition_to(cx, RoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
     /// A candidate's own vote may be on the disk now.
     pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Candidate(candidate) = &mut self.role else { return };
+        let RoleState::Candidate(candidate) = &mut self.role else { return };
         if self.election_seq.is_some() || !candidate.granted.insert(self.me) {
             return;
         }
@@ -100,8 +100,8 @@ impl Quorum {
 
     fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let (state, pre_vote) = match &self.role {
-            Role::Prospective(state) => (state, true),
-            Role::Candidate(state) => (state, false),
+            RoleState::Prospective(state) => (state, true),
+            RoleState::Candidate(state) => (state, false),
             _ => return,
         };
         let recipients: Vec<_> = self
@@ -124,16 +124,23 @@ impl Quorum {
                 pre_vote,
             };
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(cx, rpc, voter, PeerRequest::Vote(request), timeout_ms, SentRequest::Vote { epoch, pre_vote });
+            self.send(
+                cx,
+                rpc,
+                voter,
+                PeerRequest::Vote(request),
+                timeout_ms,
+                SentQuorumRequest::Vote { epoch, pre_vote },
+            );
         }
     }
 
     pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let can_request = matches!(self.role, Role::Prospective(_)) || self.election_seq.is_none();
-        let (Role::Prospective(state) | Role::Candidate(state)) = &mut self.role else { return };
+        let can_request = matches!(self.role, RoleState::Prospective(_)) || self.election_seq.is_none();
+        let (RoleState::Prospective(state) | RoleState::Candidate(state)) = &mut self.role else { return };
         if cx.now >= state.deadline {
             match &self.role {
-                Role::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
+                RoleState::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
                 _ => self.on_candidate_deadline(cx, rpc),
             }
         } else if can_request && !state.is_lost && cx.now >= state.resend_at {
@@ -145,7 +152,7 @@ impl Quorum {
     }
 
     fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Candidate(candidate) = &self.role else { return };
+        let RoleState::Candidate(candidate) = &self.role else { return };
         if candidate.is_lost {
             self.become_prospective(cx, rpc, "election backoff");
         } else {
@@ -156,12 +163,12 @@ impl Quorum {
     /// The election cannot be won, or has timed out. Waits longer after each lost election (`QuorumState`'s exponential
     /// backoff). Late votes still count.
     fn lose_election(&mut self, cx: &mut Ctx) {
-        let Role::Candidate(candidate) = &mut self.role else { return };
+        let RoleState::Candidate(candidate) = &mut self.role else { return };
         let maximum = self.settings.backoff_max_ms;
         let bound = ((maximum / 4).max(1) << self.failed_elections.min(16)).min(maximum);
         self.failed_elections += 1;
         candidate.is_lost = true;
-        candidate.deadline = cx.now.plus_millis(1 + cx.rng.below(bound));
+        candidate.deadline = cx.now.plus_millis(1 + cx.rng.next_below(bound));
     }
 
     /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again later.
@@ -171,12 +178,12 @@ impl Quorum {
             Some(leader) => {
                 let deadline = self.settings.election_deadline(cx.now, cx.rng);
                 self.become_follower(cx, rpc, epoch, leader, reason);
-                if let Role::Follower(follower) = &mut self.role {
+                if let RoleState::Follower(follower) = &mut self.role {
                     follower.deadline = follower.deadline.min(deadline);
                 }
             }
             None => {
-                if let Role::Prospective(state) = &mut self.role {
+                if let RoleState::Prospective(state) = &mut self.role {
                     state.deadline = self.settings.election_deadline(cx.now, cx.rng);
                 }
                 self.become_unattached(cx, epoch, reason);
@@ -199,8 +206,8 @@ impl Quorum {
         let majority = self.voters.majority();
         let voters = self.voters.current().len();
         let state = match &mut self.role {
-            Role::Prospective(state) if pre_vote => state,
-            Role::Candidate(state) if !pre_vote => state,
+            RoleState::Prospective(state) if pre_vote => state,
+            RoleState::Candidate(state) if !pre_vote => state,
             _ => return,
         };
         if response.vote_granted && response.error.is_none() {
@@ -228,7 +235,7 @@ impl Quorum {
     }
 
     /// A candidate requests a vote.
-    pub(super) fn on_vote(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: &VoteRequest) {
+    pub(super) fn on_vote_request(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: &VoteRequest) {
         let error = if request.voter_directory.is_some_and(|directory| directory != self.directory) {
             // The request is for a voter with another disk.
             ErrorCode::InvalidVoterKey
@@ -279,11 +286,11 @@ impl Quorum {
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
         // A voter gives its candidate the time of an election.
         let epoch = self.epoch();
-        if !matches!(self.role, Role::Unattached(_)) {
+        if !matches!(self.role, RoleState::Unattached(_)) {
             self.become_unattached(cx, epoch, "voted for another");
         }
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        if let Role::Unattached(unattached) = &mut self.role {
+        if let RoleState::Unattached(unattached) = &mut self.role {
             unattached.deadline = deadline;
         }
         None
@@ -300,8 +307,10 @@ impl Quorum {
         let behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
         if request.pre_vote {
             let leader = match &self.role {
-                Role::Leader(_) => Some(self.me),
-                Role::Follower(follower) if !follower.leader_resigned && follower.has_fetched => Some(follower.leader),
+                RoleState::Leader(_) => Some(self.me),
+                RoleState::Follower(follower) if !follower.leader_resigned && follower.has_fetched => {
+                    Some(follower.leader)
+                }
                 _ => None,
             };
             return leader.map(VoteRejection::HasLeader).or(behind);

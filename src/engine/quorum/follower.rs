@@ -9,7 +9,7 @@
 
 use crate::io::{Ctx, Wake};
 use crate::observe::{EventKind, TruncationReason};
-use crate::quorum::{Quorum, RETRY_BACKOFF_MS, Role, SentRequest, log};
+use crate::quorum::{Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest, log};
 use crate::rpc::Rpc;
 use crate::time::Instant;
 use bytes::BytesMut;
@@ -30,7 +30,7 @@ pub(super) struct SnapshotDownload {
 
 /// The state of fetching the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FetchState {
+pub(super) enum QuorumFetchState {
     /// The request with this id is pending.
     InFlight(u64),
     /// The next request is due at this time.
@@ -39,23 +39,23 @@ pub(super) enum FetchState {
     AwaitsPersist,
 }
 
-impl FetchState {
+impl QuorumFetchState {
     /// When to fetch, if a time is set.
-    pub(super) fn due(self) -> Option<Instant> {
+    pub(super) fn due_at(self) -> Option<Instant> {
         match self {
-            FetchState::DueAt(at) => Some(at),
-            FetchState::InFlight(_) | FetchState::AwaitsPersist => None,
+            QuorumFetchState::DueAt(at) => Some(at),
+            QuorumFetchState::InFlight(_) | QuorumFetchState::AwaitsPersist => None,
         }
     }
 }
 
 /// The state of a follower or an observer.
 #[derive(Debug, Clone)]
-pub(super) struct FollowerState {
+pub(super) struct QuorumFollowerState {
     pub(super) leader: BrokerId,
     /// When the leader counts as lost.
     pub(super) deadline: Instant,
-    pub(super) fetch: FetchState,
+    pub(super) fetch: QuorumFetchState,
     /// The leader has answered in this epoch: pre-votes against it are refused (KIP-996).
     pub(super) has_fetched: bool,
     /// The leader has ended its epoch.
@@ -64,12 +64,12 @@ pub(super) struct FollowerState {
     pub(super) download: Option<SnapshotDownload>,
 }
 
-impl FollowerState {
-    pub(super) fn new(leader: BrokerId, now: Instant, deadline: Instant) -> FollowerState {
-        FollowerState {
+impl QuorumFollowerState {
+    pub(super) fn new(leader: BrokerId, now: Instant, deadline: Instant) -> QuorumFollowerState {
+        QuorumFollowerState {
             leader,
             deadline,
-            fetch: FetchState::DueAt(now),
+            fetch: QuorumFetchState::DueAt(now),
             has_fetched: false,
             leader_resigned: false,
             download: None,
@@ -77,8 +77,8 @@ impl FollowerState {
     }
 
     pub(super) fn next_wake(&self, is_voter: bool, can_be_candidate: bool) -> Option<Wake> {
-        let fetch = self.fetch.due().map(|at| Wake { at, reason: "fetches metadata again" });
-        let can_time_out = (can_be_candidate || !is_voter) && self.fetch != FetchState::AwaitsPersist;
+        let fetch = self.fetch.due_at().map(|at| Wake { at, reason: "fetches metadata again" });
+        let can_time_out = (can_be_candidate || !is_voter) && self.fetch != QuorumFetchState::AwaitsPersist;
         let deadline = can_time_out.then_some(Wake { at: self.deadline, reason: "fetch timeout" });
         Wake::earlier(fetch, deadline)
     }
@@ -86,20 +86,20 @@ impl FollowerState {
 
 impl Quorum {
     pub(super) fn wake_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Follower(follower) = &self.role else { return };
+        let RoleState::Follower(follower) = &self.role else { return };
         let can_time_out =
-            !(self.takes_part_in_elections() && self.is_stopping) && follower.fetch != FetchState::AwaitsPersist;
+            !(self.can_join_elections() && self.is_stopping) && follower.fetch != QuorumFetchState::AwaitsPersist;
         if can_time_out && cx.now >= follower.deadline {
             let reason = if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
             // Followers name their lost leader to each other, so a recovering voter may never stay unattached.
-            if self.takes_part_in_elections() || self.try_resume_candidacy(cx) {
+            if self.can_join_elections() || self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, reason);
             } else {
                 let epoch = self.epoch();
                 self.become_unattached(cx, epoch, reason);
                 self.send_fetch(cx, rpc);
             }
-        } else if follower.fetch.due().is_some_and(|at| cx.now >= at) {
+        } else if follower.fetch.due_at().is_some_and(|at| cx.now >= at) {
             if follower.download.is_some() {
                 self.fetch_snapshot_chunk(cx, rpc);
             } else {
@@ -108,10 +108,10 @@ impl Quorum {
         }
     }
 
-    pub(super) fn set_fetch(&mut self, fetch: FetchState) {
+    pub(super) fn set_fetch_state(&mut self, fetch: QuorumFetchState) {
         match &mut self.role {
-            Role::Follower(follower) => follower.fetch = fetch,
-            Role::Unattached(unattached) => unattached.fetch = fetch,
+            RoleState::Follower(follower) => follower.fetch = fetch,
+            RoleState::Unattached(unattached) => unattached.fetch = fetch,
             _ => {}
         }
     }
@@ -119,8 +119,8 @@ impl Quorum {
     /// Whether a request is the pending Fetch or FetchSnapshot.
     pub(super) fn is_current_fetch(&self, id: u64) -> bool {
         match &self.role {
-            Role::Follower(follower) => follower.fetch == FetchState::InFlight(id),
-            Role::Unattached(unattached) => unattached.fetch == FetchState::InFlight(id),
+            RoleState::Follower(follower) => follower.fetch == QuorumFetchState::InFlight(id),
+            RoleState::Unattached(unattached) => unattached.fetch == QuorumFetchState::InFlight(id),
             _ => false,
         }
     }
@@ -128,17 +128,17 @@ impl Quorum {
     /// Fetches from the leader; an observer without one asks any voter.
     pub(super) fn send_fetch(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         let to = match &self.role {
-            Role::Follower(follower) => Some(follower.leader),
-            Role::Unattached(_) if !self.takes_part_in_elections() => self.next_voter_to_query(cx),
+            RoleState::Follower(follower) => Some(follower.leader),
+            RoleState::Unattached(_) if !self.can_join_elections() => self.next_voter_to_query(cx),
             _ => return,
         };
         let Some(to) = to else {
             // The only voter was this broker, with another disk: there is no other to ask.
-            self.set_fetch(FetchState::DueAt(cx.now.plus_millis(self.settings.fetch_timeout_ms)));
+            self.set_fetch_state(QuorumFetchState::DueAt(cx.now.plus_millis(self.settings.fetch_timeout_ms)));
             return;
         };
         if !self.log.is_persisted() {
-            self.set_fetch(FetchState::AwaitsPersist);
+            self.set_fetch_state(QuorumFetchState::AwaitsPersist);
             return;
         }
         let wait_ms = self.settings.fetch_wait_max_ms;
@@ -156,8 +156,8 @@ impl Quorum {
             max_wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX),
             is_in_doubt: self.is_recovering(),
         });
-        let id = self.send(cx, rpc, to, request, timeout_ms, SentRequest::Fetch { epoch, offset });
-        self.set_fetch(FetchState::InFlight(id));
+        let id = self.send(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Fetch { epoch, offset });
+        self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
     /// The log may be on the disk now.
@@ -167,11 +167,13 @@ impl Quorum {
         }
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         match &mut self.role {
-            Role::Follower(follower) if follower.fetch == FetchState::AwaitsPersist => {
+            RoleState::Follower(follower) if follower.fetch == QuorumFetchState::AwaitsPersist => {
                 follower.deadline = follower.deadline.max(cx.now.plus_millis(fetch_timeout_ms));
                 self.send_fetch(cx, rpc);
             }
-            Role::Unattached(unattached) if unattached.fetch == FetchState::AwaitsPersist => self.send_fetch(cx, rpc),
+            RoleState::Unattached(unattached) if unattached.fetch == QuorumFetchState::AwaitsPersist => {
+                self.send_fetch(cx, rpc)
+            }
             _ => {}
         }
     }
@@ -179,7 +181,7 @@ impl Quorum {
     /// No useful response: tries again shortly.
     pub(super) fn on_fetch_failed(&mut self, cx: &mut Ctx, id: u64) {
         if self.is_current_fetch(id) {
-            self.set_fetch(FetchState::DueAt(cx.now.plus_millis(RETRY_BACKOFF_MS)));
+            self.set_fetch_state(QuorumFetchState::DueAt(cx.now.plus_millis(RETRY_BACKOFF_MS)));
         }
     }
 
@@ -195,7 +197,7 @@ impl Quorum {
     ) {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end();
-        let Role::Follower(follower) = &mut self.role else {
+        let RoleState::Follower(follower) = &mut self.role else {
             self.on_fetch_failed(cx, id);
             return;
         };
@@ -208,7 +210,7 @@ impl Quorum {
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
         self.failed_elections = 0;
         if let Some(snapshot) = response.snapshot {
-            if let Role::Follower(follower) = &mut self.role {
+            if let RoleState::Follower(follower) = &mut self.role {
                 follower.download = Some(SnapshotDownload { snapshot, bytes: BytesMut::new() });
             }
             self.fetch_snapshot_chunk(cx, rpc);
@@ -259,7 +261,7 @@ impl Quorum {
             let fits = header.base_offset == self.log.end()
                 && (self.log.last_epoch()..=self.epoch()).contains(&header.leader_epoch)
                 && batch.crc_is_valid();
-            let change = match log::voter_change(&batch) {
+            let change = match log::last_voter_change(&batch) {
                 Ok(change) if fits => change,
                 _ => return false,
             };
@@ -307,14 +309,14 @@ impl Quorum {
             let maximum = self.settings.backoff_max_ms;
             let delay_ms = match rank {
                 0 => 0,
-                _ => ((maximum / 2) << (rank - 1).min(16)).min(maximum) + cx.rng.below(maximum),
+                _ => ((maximum / 2) << (rank - 1).min(16)).min(maximum) + cx.rng.next_below(maximum),
             };
-            if let Role::Follower(follower) = &mut self.role
+            if let RoleState::Follower(follower) = &mut self.role
                 && follower.leader == request.leader
             {
                 follower.leader_resigned = true;
                 follower.deadline = follower.deadline.min(cx.now.plus_millis(delay_ms));
-                if delay_ms == 0 && self.takes_part_in_elections() && !self.is_stopping {
+                if delay_ms == 0 && self.can_join_elections() && !self.is_stopping {
                     self.become_prospective(cx, rpc, "the leader resigned");
                 }
             }

@@ -5,16 +5,16 @@
 //! that votes.
 //!
 //! If a majority has not fetched for one and a half fetch timeouts, it resigns, because the others may have elected
-//! another leader (`LeaderState`'s check of the quorum). Fetches without new records wait, and are answered as soon as
+//! another leader (`QuorumLeaderState`'s check of the quorum). Fetches without new records wait, and are answered as soon as
 //! there are some.
 
 use crate::controller::record::MetadataRecord;
-use crate::io::{Ctx, ReadError, Wake};
+use crate::io::{Ctx, LogReadError, Wake};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
-use crate::quorum::log::{FetchValidation, voter_change};
-use crate::quorum::voters::{VoterChangeError, VoterHistory, VoterSet};
-use crate::quorum::{Quorum, QuorumConfig, Role, SentRequest, log};
+use crate::quorum::log::{FetchOffsetValidation, last_voter_change};
+use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
+use crate::quorum::{Quorum, QuorumConfig, RoleState, SentQuorumRequest, log};
 use crate::rpc::Rpc;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -36,7 +36,7 @@ const OBSERVER_SESSION_TIMEOUT_MS: u64 = 300_000;
 /// The error for an append on a broker that does not lead the quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this broker does not lead the metadata quorum")]
-pub struct NotLeaderError {
+pub struct NotQuorumLeaderError {
     /// The leader, as far as this broker knows.
     pub leader: Option<BrokerId>,
     pub epoch: i32,
@@ -70,7 +70,7 @@ pub struct QuorumReplica {
 }
 
 #[derive(Debug, Clone)]
-struct ReplicaProgress {
+struct QuorumReplicaProgress {
     directory: DirectoryId,
     end_offset: i64,
     last_fetch: Instant,
@@ -80,7 +80,7 @@ struct ReplicaProgress {
 }
 
 #[derive(Debug, Clone)]
-struct ParkedFetch {
+struct ParkedQuorumFetch {
     correlation_id: u64,
     request: QuorumFetchRequest,
     deadline: Instant,
@@ -88,13 +88,13 @@ struct ParkedFetch {
 
 /// The state of the quorum's leader.
 #[derive(Debug, Clone)]
-pub(super) struct LeaderState {
+pub(super) struct QuorumLeaderState {
     /// The offset of the LeaderChange record.
     pub(super) epoch_start: i64,
     since: Instant,
-    progress: BTreeMap<BrokerId, ReplicaProgress>,
+    progress: BTreeMap<BrokerId, QuorumReplicaProgress>,
     /// One Fetch per replica: a new request replaces the last one.
-    parked: BTreeMap<BrokerId, ParkedFetch>,
+    parked: BTreeMap<BrokerId, ParkedQuorumFetch>,
     /// When the epoch was announced to each voter.
     announced_at: BTreeMap<BrokerId, Instant>,
     /// The snapshot that replicas fetch in parts.
@@ -103,9 +103,9 @@ pub(super) struct LeaderState {
     unapplied: VecDeque<(i64, Vec<MetadataRecord>)>,
 }
 
-impl LeaderState {
-    fn new(epoch_start: i64, since: Instant) -> LeaderState {
-        LeaderState {
+impl QuorumLeaderState {
+    fn new(epoch_start: i64, since: Instant) -> QuorumLeaderState {
+        QuorumLeaderState {
             epoch_start,
             since,
             progress: BTreeMap::new(),
@@ -128,7 +128,7 @@ impl LeaderState {
     }
 
     /// The progress of a voter, if its log directory is the one that votes.
-    fn voter_progress(&self, voter: BrokerId, directory: DirectoryId) -> Option<&ReplicaProgress> {
+    fn voter_progress(&self, voter: BrokerId, directory: DirectoryId) -> Option<&QuorumReplicaProgress> {
         self.progress.get(&voter).filter(|progress| progress.directory == directory)
     }
 
@@ -146,14 +146,16 @@ impl LeaderState {
     /// A replica fetches, but has to truncate its log or load a snapshot first. That may take longer than a leader may be without a majority
     /// (`LeaderState.updateCheckQuorumForFollowingVoter`).
     fn record_invalid_fetch(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let first = ReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+        let first =
+            QuorumReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
         self.progress.entry(from).or_insert(first).last_fetch = now;
     }
 
     /// A replica has lost data, and does not know what it acknowledged: none of that counts any more.
     fn reset_progress(&mut self, from: BrokerId, directory: DirectoryId, now: Instant, leader_end: i64) {
-        let nothing = ReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
-        self.progress.insert(from, nothing);
+        let empty =
+            QuorumReplicaProgress { directory, end_offset: 0, last_fetch: now, last_caught_up: None, leader_end };
+        self.progress.insert(from, empty);
     }
 
     /// A replica has everything before `offset` on its disk (`LeaderState.updateReplicaState`).
@@ -169,12 +171,12 @@ impl LeaderState {
         // acknowledged.
         let end_offset = before.map_or(offset, |before| before.end_offset.max(offset));
         let progress =
-            ReplicaProgress { directory, end_offset, last_fetch: now, last_caught_up: caught_up, leader_end };
+            QuorumReplicaProgress { directory, end_offset, last_fetch: now, last_caught_up: caught_up, leader_end };
         self.progress.insert(from, progress);
     }
 
     /// The offset that a majority of the voters has on the disk.
-    fn majority_end(&self, me: BrokerId, persisted_end: i64, voters: &VoterHistory) -> i64 {
+    fn majority_end_offset(&self, me: BrokerId, persisted_end: i64, voters: &VoterSetHistory) -> i64 {
         let end_of = |(id, directory): (&BrokerId, &DirectoryId)| match *id == me {
             true => persisted_end,
             false => self.voter_progress(*id, *directory).map_or(0, |progress| progress.end_offset),
@@ -185,7 +187,7 @@ impl LeaderState {
     }
 
     /// When it has to resign if no voter fetches until then; never if it is a majority by itself.
-    fn resigns_at(&self, me: BrokerId, voters: &VoterHistory, settings: &QuorumConfig) -> Option<Instant> {
+    fn resigns_at(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Instant> {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut contacts: Vec<Instant> = others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
@@ -193,11 +195,11 @@ impl LeaderState {
         Some(contacts.get(needed)?.plus_millis(settings.check_quorum_timeout_ms()))
     }
 
-    /// The timer for [`LeaderState::resigns_at`].
+    /// The timer for [`QuorumLeaderState::resigns_at`].
     pub(super) fn check_quorum_timer(
         &self,
         me: BrokerId,
-        voters: &VoterHistory,
+        voters: &VoterSetHistory,
         settings: &QuorumConfig,
     ) -> Option<Wake> {
         self.resigns_at(me, voters, settings).map(|at| Wake { at, reason: "a majority is silent" })
@@ -210,7 +212,7 @@ impl LeaderState {
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
     }
 
-    pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterHistory, settings: &QuorumConfig) -> Option<Wake> {
+    pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
         let check_quorum_timer = self.check_quorum_timer(me, voters, settings);
@@ -225,7 +227,7 @@ impl LeaderState {
     }
 
     /// The other voters, the furthest in the log first.
-    pub(super) fn preferred_successors(&self, me: BrokerId, voters: &VoterHistory) -> Vec<BrokerId> {
+    pub(super) fn preferred_successors(&self, me: BrokerId, voters: &VoterSetHistory) -> Vec<BrokerId> {
         let end_of =
             |id: BrokerId, directory| self.voter_progress(id, directory).map_or(-1, |progress| progress.end_offset);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
@@ -250,13 +252,13 @@ impl Quorum {
     ///
     /// # Panics
     /// If there is no record.
-    pub fn append(&mut self, cx: &mut Ctx, records: &[MetadataRecord]) -> Result<Range<i64>, NotLeaderError> {
+    pub fn append(&mut self, cx: &mut Ctx, records: &[MetadataRecord]) -> Result<Range<i64>, NotQuorumLeaderError> {
         if !self.is_leader() {
-            return Err(NotLeaderError { leader: self.leader(), epoch: self.epoch() });
+            return Err(NotQuorumLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
         let first = self.log.end();
         let batch = log::encode(first, self.epoch(), cx.wall.0, records);
-        let change = voter_change(&batch).expect("a batch that was just written is readable");
+        let change = last_voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.must_sync();
         self.log.append(cx, batch, sync);
         self.recent_records.add(first, self.epoch(), records);
@@ -267,13 +269,13 @@ impl Quorum {
                 self.on_voters_changed(cx);
             }
         }
-        self.complete_parked(cx);
+        self.complete_parked_fetches(cx);
         Ok(first..self.log.end())
     }
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
     pub fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
-        if let Role::Leader(leader) = &mut self.role {
+        if let RoleState::Leader(leader) = &mut self.role {
             leader.unapplied.push_back((first, records));
         }
     }
@@ -298,13 +300,13 @@ impl Quorum {
             None if self.is_initial_voter(voter) => voters.insert(voter, directory),
             None => return Err(VoterChangeError::NoSuchVoter),
         };
-        let has_committed = |progress: &&ReplicaProgress| {
+        let has_committed = |progress: &&QuorumReplicaProgress| {
             progress.end_offset >= self.high_watermark && progress.last_caught_up >= Some(progress.last_fetch)
         };
         if leader.voter_progress(voter, directory).filter(has_committed).is_none() {
             return Err(VoterChangeError::NotCaughtUp);
         }
-        if self.intact_voters_except(leader, voter, cx.now) < self.voters.majority() {
+        if self.count_live_voters_except(leader, voter, cx.now) < self.voters.majority() {
             return Err(VoterChangeError::NoIntactMajority);
         }
         self.append_voters(cx, voters)
@@ -345,7 +347,7 @@ impl Quorum {
         if voters.is_empty() {
             return Err(VoterChangeError::LastVoter);
         }
-        if self.intact_voters_except(leader, voter, cx.now) <= voters.len() / 2 {
+        if self.count_live_voters_except(leader, voter, cx.now) <= voters.len() / 2 {
             return Err(VoterChangeError::NoIntactMajority);
         }
         if voter == self.me {
@@ -355,9 +357,9 @@ impl Quorum {
     }
 
     /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
-    fn leader_for_voter_change(&self) -> Result<&LeaderState, VoterChangeError> {
-        let Role::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
-        let has_open_change = self.voters.last_change().is_some_and(|offset| offset >= self.high_watermark);
+    fn leader_for_voter_change(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
+        let RoleState::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
+        let has_open_change = self.voters.last_change_offset().is_some_and(|offset| offset >= self.high_watermark);
         if !self.is_leader_caught_up() || has_open_change {
             return Err(VoterChangeError::NotCommitted);
         }
@@ -365,7 +367,7 @@ impl Quorum {
     }
 
     /// How many voters except one have fetched recently, with the directory that votes.
-    fn intact_voters_except(&self, leader: &LeaderState, voter: BrokerId, now: Instant) -> usize {
+    fn count_live_voters_except(&self, leader: &QuorumLeaderState, voter: BrokerId, now: Instant) -> usize {
         let check_quorum_timeout_ms = self.settings.check_quorum_timeout_ms();
         let is_intact = |id: BrokerId, directory: DirectoryId| {
             let progress = leader.voter_progress(id, directory);
@@ -382,7 +384,7 @@ impl Quorum {
 
     /// The response to DescribeQuorum; `None` if this broker does not lead.
     pub fn describe(&self, now: Instant) -> Option<QuorumDescription> {
-        let Role::Leader(leader) = &self.role else { return None };
+        let RoleState::Leader(leader) = &self.role else { return None };
         let replica = |broker: BrokerId, directory: DirectoryId| {
             let progress = leader.voter_progress(broker, directory);
             QuorumReplica {
@@ -420,7 +422,7 @@ impl Quorum {
         self.election.leader = Some(self.me);
         self.write_election(cx);
         self.lead_with_loss(cx);
-        self.transition_to(cx, Role::Leader(LeaderState::new(self.log.end(), cx.now)), "majority of votes");
+        self.transition_to(cx, RoleState::Leader(QuorumLeaderState::new(self.log.end(), cx.now)), "majority of votes");
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
         if !self.voters.is_recorded() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
@@ -434,14 +436,14 @@ impl Quorum {
     fn announce_epoch(&mut self, cx: &mut Ctx, rpc: &mut Rpc, voter: BrokerId) {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
-        self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentRequest::Begin);
-        if let Role::Leader(leader) = &mut self.role {
+        self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
+        if let RoleState::Leader(leader) = &mut self.role {
             leader.announced_at.insert(voter, cx.now);
         }
     }
 
     pub(super) fn wake_leader(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Leader(leader) = &self.role else { return };
+        let RoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
             self.become_resigned(cx, rpc, "a majority is silent");
             return;
@@ -453,7 +455,7 @@ impl Quorum {
         for voter in silent {
             self.announce_epoch(cx, rpc, voter);
         }
-        self.complete_parked(cx);
+        self.complete_parked_fetches(cx);
     }
 
     pub(super) fn on_fetch(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: QuorumFetchRequest) {
@@ -464,12 +466,12 @@ impl Quorum {
             return;
         }
         let is_valid =
-            self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchValidation::Valid;
+            self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchOffsetValidation::Valid;
         let (end, wait_ms) = (self.log.end(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
         let (directory, is_recovering) = (request.directory, request.is_in_doubt);
         // Its recovery ends with a record written after its request.
         let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
-        let Role::Leader(leader) = &mut self.role else { return };
+        let RoleState::Leader(leader) = &mut self.role else { return };
         if is_recovering {
             leader.reset_progress(from, directory, cx.now, end);
         } else if is_valid {
@@ -477,7 +479,9 @@ impl Quorum {
         } else {
             leader.record_invalid_fetch(from, directory, cx.now, end);
         }
-        leader.parked.insert(from, ParkedFetch { correlation_id, request, deadline: cx.now.plus_millis(wait_ms) });
+        leader
+            .parked
+            .insert(from, ParkedQuorumFetch { correlation_id, request, deadline: cx.now.plus_millis(wait_ms) });
         if awaits_record {
             // The role was just checked.
             let _ = self.append(cx, &[MetadataRecord::NoOp]);
@@ -488,28 +492,28 @@ impl Quorum {
                 let _ = self.request_voter_change(cx, from, directory);
             }
         }
-        self.complete_parked(cx);
+        self.complete_parked_fetches(cx);
     }
 
     /// Commits what a majority has on the disk, once that includes a record of the leader's own epoch.
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
-        let Role::Leader(leader) = &self.role else { return };
-        let end = leader.majority_end(self.me, self.log.persisted_end(), &self.voters);
+        let RoleState::Leader(leader) = &self.role else { return };
+        let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);
         let is_own = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
         if end <= self.high_watermark || !is_own {
             return;
         }
         self.high_watermark = end;
         cx.emit(EventKind::MetadataCommitted { offset: end });
-        self.complete_parked(cx);
+        self.complete_parked_fetches(cx);
     }
 
     /// Answers the parked fetches that can be answered or have waited long enough.
-    fn complete_parked(&mut self, cx: &mut Ctx) {
-        let Role::Leader(leader) = &self.role else { return };
+    fn complete_parked_fetches(&mut self, cx: &mut Ctx) {
+        let RoleState::Leader(leader) = &self.role else { return };
         let waiting: Vec<BrokerId> = leader.parked.keys().copied().collect();
         for from in waiting {
-            let Role::Leader(leader) = &self.role else { return };
+            let RoleState::Leader(leader) = &self.role else { return };
             let parked = &leader.parked[&from];
             let is_over = cx.now >= parked.deadline;
             let response = match self.try_complete_fetch(cx, &parked.request) {
@@ -521,7 +525,7 @@ impl Quorum {
                     self.fetch_response(ErrorCode::KafkaStorageError)
                 }
             };
-            if let Role::Leader(leader) = &mut self.role {
+            if let RoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
                 Rpc::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
             }
@@ -533,20 +537,20 @@ impl Quorum {
         &self,
         cx: &Ctx,
         request: &QuorumFetchRequest,
-    ) -> Result<Option<QuorumFetchResponse>, ReadError> {
+    ) -> Result<Option<QuorumFetchResponse>, LogReadError> {
         let mut response = self.fetch_response(ErrorCode::None);
         match self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) {
-            FetchValidation::Diverging(end) => response.diverging_epoch = Some(end),
-            FetchValidation::NeedsSnapshot => {
+            FetchOffsetValidation::Diverging(end) => response.diverging_epoch = Some(end),
+            FetchOffsetValidation::NeedsSnapshot => {
                 response.snapshot = self.snapshots.last().copied();
                 assert!(response.snapshot.is_some(), "a log that was trimmed starts at a snapshot");
             }
-            FetchValidation::Valid if request.fetch_offset < self.log.end() => {
+            FetchOffsetValidation::Valid if request.fetch_offset < self.log.end() => {
                 response.batches =
                     cx.log().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
             }
-            FetchValidation::Valid if request.high_watermark < self.high_watermark => {}
-            FetchValidation::Valid => return Ok(None),
+            FetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
+            FetchOffsetValidation::Valid => return Ok(None),
         }
         Ok(Some(response))
     }
@@ -566,7 +570,7 @@ impl Quorum {
     }
 
     /// It no longer leads: refuses the waiting fetches at once.
-    pub(super) fn fail_parked(&mut self, cx: &mut Ctx, leader: LeaderState) {
+    pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
             let response = self.fetch_response(ErrorCode::NotLeaderOrFollower);
             Rpc::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));

@@ -10,8 +10,8 @@
 //! roles, not this module, check what a leader sends.
 
 use crate::controller::record::{self, MetadataRecord};
-use crate::io::{Ctx, LogRead, ReadError, StorageOp};
-use crate::quorum::voters::VoterChange;
+use crate::io::{Ctx, LogReadError, LogReader, StorageOp};
+use crate::quorum::voters::VoterSetChange;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
 use kafkarium_protocol::peer::SnapshotId;
@@ -24,7 +24,7 @@ const TOPIC: &str = "__cluster_metadata";
 
 /// The result of a leader's validation of a fetch position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FetchValidation {
+pub(super) enum FetchOffsetValidation {
     /// The fetcher's log is a prefix of ours.
     Valid,
     /// The logs differ before it: the fetcher truncates.
@@ -46,17 +46,17 @@ pub(super) struct MetadataLog {
     /// Bytes appended since the last snapshot.
     bytes: u64,
     /// Completes what a crash interrupted, or creates the log.
-    repair: Option<StorageOp>,
+    repair_op: Option<StorageOp>,
 }
 
 impl MetadataLog {
     /// Reads the log's bounds and epochs from the store, and its voter changes. `snapshots` are those in the store, the
     /// latest last. Everything from `limit` on is truncated.
     pub(super) fn recover(
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         snapshots: &[SnapshotId],
         limit: i64,
-    ) -> Result<(MetadataLog, Vec<VoterChange>), ReadError> {
+    ) -> Result<(MetadataLog, Vec<VoterSetChange>), LogReadError> {
         let latest = snapshots.last().copied();
         let info = read.logs().into_iter().find(|info| info.log == LogId::METADATA);
         let Some(mut info) = info else {
@@ -107,7 +107,7 @@ impl MetadataLog {
         let mut changes = Vec::new();
         for offset in controls {
             for batch in read.read(LogId::METADATA, offset, 1)? {
-                changes.extend(voter_change(&batch)?);
+                changes.extend(last_voter_change(&batch)?);
             }
         }
         // Records that a crashed process had not synced are readable, but not safe until the first persist.
@@ -123,7 +123,7 @@ impl MetadataLog {
         log
     }
 
-    fn empty(repair: Option<StorageOp>) -> MetadataLog {
+    fn empty(repair_op: Option<StorageOp>) -> MetadataLog {
         MetadataLog {
             start: 0,
             end: 0,
@@ -131,7 +131,7 @@ impl MetadataLog {
             epochs: Vec::new(),
             unpersisted: VecDeque::new(),
             bytes: 0,
-            repair,
+            repair_op,
         }
     }
 
@@ -192,21 +192,21 @@ impl MetadataLog {
 
     /// Validates the position of a fetcher whose last record has `last_epoch`
     /// (`KafkaRaftClient.validateOffsetAndEpoch`).
-    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> FetchValidation {
+    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> FetchOffsetValidation {
         if fetch_offset < self.start {
-            return FetchValidation::NeedsSnapshot;
+            return FetchOffsetValidation::NeedsSnapshot;
         }
         if fetch_offset == self.start {
             let is_same = self.start == 0 || self.epoch_before(self.start) == last_epoch;
-            return if is_same { FetchValidation::Valid } else { FetchValidation::NeedsSnapshot };
+            return if is_same { FetchOffsetValidation::Valid } else { FetchOffsetValidation::NeedsSnapshot };
         }
         let ours = self.end_of_epoch(last_epoch);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
-            FetchValidation::Valid
+            FetchOffsetValidation::Valid
         } else if ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0) {
-            FetchValidation::NeedsSnapshot
+            FetchOffsetValidation::NeedsSnapshot
         } else {
-            FetchValidation::Diverging(ours)
+            FetchOffsetValidation::Diverging(ours)
         }
     }
 
@@ -220,7 +220,7 @@ impl MetadataLog {
     /// What was read at the recovery becomes safe with the next write, if that is synced.
     pub(super) fn create_or_repair(&mut self, cx: &mut Ctx, sync: bool) -> bool {
         self.track_pending_write(cx);
-        match self.repair.take() {
+        match self.repair_op.take() {
             // A new log is empty: its first write makes it safe too.
             Some(op @ StorageOp::CreateLog { .. }) => write_op(cx, op, false),
             Some(op) => write_op(cx, op, sync),
@@ -339,8 +339,8 @@ pub(super) fn encode(base_offset: i64, epoch: i32, timestamp: i64, records: &[Me
     builder.build().expect("an uncompressed batch of at least one record")
 }
 
-pub(super) fn decode(batch: &Batch) -> Result<Vec<MetadataRecord>, ReadError> {
-    let unreadable = |reason: String| ReadError::disk_failure(LogId::METADATA, reason);
+pub(super) fn decode(batch: &Batch) -> Result<Vec<MetadataRecord>, LogReadError> {
+    let unreadable = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
     records::decode(batch)
         .map_err(|error| unreadable(error.to_string()))?
         .iter()
@@ -351,12 +351,12 @@ pub(super) fn decode(batch: &Batch) -> Result<Vec<MetadataRecord>, ReadError> {
 }
 
 /// The last change of the voters within a batch.
-pub(super) fn voter_change(batch: &Batch) -> Result<Option<VoterChange>, ReadError> {
+pub(super) fn last_voter_change(batch: &Batch) -> Result<Option<VoterSetChange>, LogReadError> {
     if !batch.header.is_control() {
         return Ok(None);
     }
     let changes = (batch.header.base_offset..).zip(decode(batch)?).filter_map(|(offset, record)| match record {
-        MetadataRecord::Voters { voters } => Some(VoterChange { offset, voters }),
+        MetadataRecord::Voters { voters } => Some(VoterSetChange { offset, voters }),
         _ => None,
     });
     Ok(changes.last())
@@ -365,9 +365,9 @@ pub(super) fn voter_change(batch: &Batch) -> Result<Option<VoterChange>, ReadErr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{Harness, MemoryStore};
+    use crate::testing::{MemoryStore, StepHarness};
 
-    fn create_log(harness: &mut Harness, epochs: &[i32]) -> MetadataLog {
+    fn create_log(harness: &mut StepHarness, epochs: &[i32]) -> MetadataLog {
         let (mut log, _) = MetadataLog::recover(&harness.store, &[], i64::MAX).expect("readable");
         harness.step(|cx| {
             log.create_or_repair(cx, true);
@@ -380,7 +380,7 @@ mod tests {
 
     #[test]
     fn a_log_that_is_cut_before_a_damaged_batch_needs_nothing_of_it() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         create_log(&mut harness, &[1, 1, 1]);
         for damaged in [2..4, 0..2] {
             harness.store.are_headers_damaged = true;
@@ -398,31 +398,31 @@ mod tests {
 
     #[test]
     fn fetch_positions_are_validated_by_epoch_and_offset() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let log = create_log(&mut harness, &[1, 1, 3, 5]);
-        assert_eq!(log.validate_fetch(0, 0), FetchValidation::Valid);
-        assert_eq!(log.validate_fetch(8, 5), FetchValidation::Valid);
-        assert_eq!(log.validate_fetch(4, 1), FetchValidation::Valid);
-        assert_eq!(log.validate_fetch(6, 1), FetchValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.validate_fetch(6, 2), FetchValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.validate_fetch(9, 5), FetchValidation::Diverging(EpochEnd { epoch: 5, end_offset: 8 }));
-        assert_eq!(log.validate_fetch(3, 0), FetchValidation::Diverging(EpochEnd { epoch: 0, end_offset: 0 }));
+        assert_eq!(log.validate_fetch(0, 0), FetchOffsetValidation::Valid);
+        assert_eq!(log.validate_fetch(8, 5), FetchOffsetValidation::Valid);
+        assert_eq!(log.validate_fetch(4, 1), FetchOffsetValidation::Valid);
+        assert_eq!(log.validate_fetch(6, 1), FetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
+        assert_eq!(log.validate_fetch(6, 2), FetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
+        assert_eq!(log.validate_fetch(9, 5), FetchOffsetValidation::Diverging(EpochEnd { epoch: 5, end_offset: 8 }));
+        assert_eq!(log.validate_fetch(3, 0), FetchOffsetValidation::Diverging(EpochEnd { epoch: 0, end_offset: 0 }));
         assert_eq!(log.truncation_point(EpochEnd { epoch: 3, end_offset: 5 }), 5);
         assert_eq!(log.truncation_point(EpochEnd { epoch: 4, end_offset: 9 }), 6);
     }
 
     #[test]
     fn a_trimmed_log_knows_the_epoch_before_its_start_and_reads_back_the_same() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, &[1, 3, 3, 5]);
         let snapshot = SnapshotId { end_offset: 4, epoch: 3 };
         harness.step(|cx| log.trim(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
             assert_eq!((log.start(), log.end(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
-            assert_eq!(log.validate_fetch(4, 3), FetchValidation::Valid);
-            assert_eq!(log.validate_fetch(4, 1), FetchValidation::NeedsSnapshot);
-            assert_eq!(log.validate_fetch(3, 3), FetchValidation::NeedsSnapshot);
-            assert_eq!(log.validate_fetch(6, 2), FetchValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(4, 3), FetchOffsetValidation::Valid);
+            assert_eq!(log.validate_fetch(4, 1), FetchOffsetValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(3, 3), FetchOffsetValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(6, 2), FetchOffsetValidation::NeedsSnapshot);
         }
         harness.step(|cx| log.truncate(cx, 4, true));
         assert_eq!((log.last_epoch(), log.end()), (3, 4), "an empty log still knows what comes before it");
@@ -430,7 +430,7 @@ mod tests {
 
     #[test]
     fn a_crash_between_a_snapshots_arrival_and_the_new_log_is_repaired() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         create_log(&mut harness, &[1, 1]);
         for snapshot in [SnapshotId { end_offset: 9, epoch: 4 }, SnapshotId { end_offset: 2, epoch: 4 }] {
             let mut log = recovered(&harness.store, &[snapshot]);
@@ -443,7 +443,7 @@ mod tests {
 
     #[test]
     fn only_a_persist_raises_the_persisted_end_and_a_truncation_lowers_it() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, &[1, 1]);
         assert_eq!((log.persisted_end(), log.is_persisted()), (0, false));
         harness.step(|cx| log.append(cx, encode(4, 1, 1, &[MetadataRecord::NoOp]), true));

@@ -30,28 +30,28 @@ mod voters;
 #[cfg(test)]
 mod tests;
 
-pub use crate::observe::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
-pub use leader::{NotLeaderError, QuorumDescription, QuorumReplica};
+pub use crate::observe::{MetadataLogEntry, PendingQuorumRequest, VoteDecision, VoteRejection};
+pub use leader::{NotQuorumLeaderError, QuorumDescription, QuorumReplica};
 pub use request::QuorumRequest;
 pub use snapshot::CommittedMetadata;
 pub use voters::{VoterChangeError, VoterSet};
 
 use crate::config::BrokerConfig;
 use crate::controller::image::MetadataImage;
-use crate::data_loss::StoreLosses;
-use crate::io::{Ctx, LogRead, ReadError, StorageOp, Wake};
+use crate::data_loss::StoreDataLoss;
+use crate::io::{Ctx, LogReadError, LogReader, StorageOp, Wake};
 use crate::observe::{EventKind, QuorumRole};
 use crate::prng::Prng;
 use crate::quorum::candidate::CandidateState;
-use crate::quorum::follower::{FetchState, FollowerState};
-use crate::quorum::leader::LeaderState;
+use crate::quorum::follower::{QuorumFetchState, QuorumFollowerState};
+use crate::quorum::leader::QuorumLeaderState;
 use crate::quorum::log::MetadataLog;
 use crate::quorum::recovering_voter::RecoveringVoter;
-use crate::quorum::recovery::RecoveredQuorum;
-use crate::quorum::report::{RecentRecords, VoteDecisions};
+use crate::quorum::recovery::RecoveredQuorumState;
+use crate::quorum::report::{RecentMetadataLog, RecentVotes};
 use crate::quorum::resigned::ResignedState;
 use crate::quorum::unattached::UnattachedState;
-use crate::quorum::voters::{ReplicaKey, VoterHistory};
+use crate::quorum::voters::{ReplicaKey, VoterSetHistory};
 use crate::rpc::{Rpc, RpcPurpose, RpcResult};
 use crate::time::Instant;
 use bytes::Bytes;
@@ -75,18 +75,18 @@ struct ElectionState {
 }
 
 #[derive(Debug, Clone)]
-enum Role {
+enum RoleState {
     Unattached(UnattachedState),
     Prospective(CandidateState),
     Candidate(CandidateState),
-    Follower(FollowerState),
-    Leader(LeaderState),
+    Follower(QuorumFollowerState),
+    Leader(QuorumLeaderState),
     Resigned(ResignedState),
 }
 
 /// The content of a pending request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum SentRequest {
+enum SentQuorumRequest {
     Vote { epoch: i32, pre_vote: bool },
     Begin,
     End,
@@ -108,7 +108,7 @@ struct QuorumConfig {
 
 /// A response that waits for a write to be on the disk.
 #[derive(Debug, Clone)]
-struct DeferredResponse {
+struct DeferredPeerResponse {
     seq: u64,
     to: BrokerId,
     correlation_id: u64,
@@ -126,27 +126,27 @@ pub struct Quorum {
     /// The persist that makes `election` safe, while it is pending.
     election_seq: Option<u64>,
     log: MetadataLog,
-    voters: VoterHistory,
+    voters: VoterSetHistory,
     is_voter: bool,
     /// The snapshots in the store, the latest last.
     snapshots: Vec<SnapshotId>,
     /// The size of the latest, in bytes.
     snapshot_size: u64,
-    role: Role,
+    role: RoleState,
     high_watermark: i64,
     /// The offset after the last committed record that was returned.
     applied: i64,
     /// A snapshot that has to be returned.
     pending_snapshot: Option<MetadataImage>,
-    sent: BTreeMap<u64, (BrokerId, SentRequest)>,
-    deferred: VecDeque<DeferredResponse>,
+    in_flight: BTreeMap<u64, (BrokerId, SentQuorumRequest)>,
+    deferred: VecDeque<DeferredPeerResponse>,
     /// Lost elections in a row.
     failed_elections: u32,
     /// The last requested votes and the newest records, for reports.
-    vote_decisions: VoteDecisions,
-    recent_records: RecentRecords,
+    vote_decisions: RecentVotes,
+    recent_records: RecentMetadataLog,
     is_stopping: bool,
-    failure: Option<ReadError>,
+    failure: Option<LogReadError>,
     /// Its disk has lost data that a voter needs.
     recovering: Option<RecoveringVoter>,
     /// It has become the leader with a log that lacks records.
@@ -160,14 +160,20 @@ impl Quorum {
     /// If the metadata log, its latest snapshot or the election's state cannot be read.
     pub fn recover(
         config: &BrokerConfig,
-        read: &dyn LogRead,
-        losses: &StoreLosses,
+        read: &dyn LogReader,
+        losses: &StoreDataLoss,
         now: Instant,
         rng: &mut Prng,
-    ) -> Result<Quorum, ReadError> {
+    ) -> Result<Quorum, LogReadError> {
         let has_others = config.initial_voters.keys().any(|voter| *voter != config.broker);
-        let RecoveredQuorum { mut election, snapshots, latest_image: pending_snapshot, log, mut changes, unreadable } =
-            RecoveredQuorum::read(read, has_others)?;
+        let RecoveredQuorumState {
+            mut election,
+            snapshots,
+            latest_image: pending_snapshot,
+            log,
+            mut changes,
+            unreadable,
+        } = RecoveredQuorumState::read(read, has_others)?;
         let recovering = RecoveringVoter::from_losses(losses, unreadable, now);
         if election.epoch < log.last_epoch() {
             election = ElectionState { epoch: log.last_epoch(), ..ElectionState::default() };
@@ -175,7 +181,7 @@ impl Quorum {
         let committed = pending_snapshot.as_ref().map_or(0, |image| image.end_offset);
         changes.retain(|change| change.offset >= committed);
         let voters =
-            VoterHistory::new(&config.initial_voters, pending_snapshot.as_ref().map(|image| &image.voters), changes);
+            VoterSetHistory::new(&config.initial_voters, pending_snapshot.as_ref().map(|image| &image.voters), changes);
         let cluster = &config.cluster;
         let settings = QuorumConfig {
             election_timeout_ms: cluster.quorum_election_timeout_ms.max(1),
@@ -186,7 +192,7 @@ impl Quorum {
             snapshot_bytes: cluster.metadata_snapshot_bytes,
             fetch_max_bytes: leader::FETCH_MAX_BYTES,
         };
-        let role = Role::recovered(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
+        let role = RoleState::recovered(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
         Ok(Quorum {
             me: config.broker,
             directory: config.directory,
@@ -203,11 +209,11 @@ impl Quorum {
             high_watermark: committed,
             applied: committed,
             pending_snapshot,
-            sent: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             deferred: VecDeque::new(),
             failed_elections: 0,
-            vote_decisions: VoteDecisions::default(),
-            recent_records: RecentRecords::default(),
+            vote_decisions: RecentVotes::default(),
+            recent_records: RecentMetadataLog::default(),
             is_stopping: false,
             failure: None,
             recovering,
@@ -237,7 +243,7 @@ impl Quorum {
         }
     }
 
-    /// A request of another member.
+    /// Handles a request from another member of the quorum.
     pub fn on_request(
         &mut self,
         cx: &mut Ctx,
@@ -250,7 +256,7 @@ impl Quorum {
             self.record_voter_position(from, position, cx.now);
         }
         match request {
-            QuorumRequest::Vote(request) => self.on_vote(cx, from, correlation_id, &request),
+            QuorumRequest::Vote(request) => self.on_vote_request(cx, from, correlation_id, &request),
             QuorumRequest::BeginEpoch(request) => self.on_begin_epoch(cx, rpc, from, correlation_id, &request),
             QuorumRequest::EndEpoch(request) => self.on_end_epoch(cx, rpc, from, correlation_id, &request),
             QuorumRequest::Fetch(request) => self.on_fetch(cx, from, correlation_id, request),
@@ -258,89 +264,89 @@ impl Quorum {
         }
     }
 
-    /// How a request of [`RpcPurpose::Quorum`] ended.
-    pub fn on_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, result: RpcResult) {
+    /// Handles the result of a request with [`RpcPurpose::Quorum`].
+    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, result: RpcResult) {
         let id = result.request.id;
-        let Some((_, sent)) = self.sent.remove(&id) else { return };
+        let Some((_, sent)) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;
         let Ok(response) = result.outcome else {
-            if matches!(sent, SentRequest::Fetch { .. } | SentRequest::Snapshot { .. }) {
+            if matches!(sent, SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }) {
                 self.on_fetch_failed(cx, id);
             }
             return;
         };
-        if let Some((epoch, leader)) = sender_state(&response) {
+        if let Some((epoch, leader)) = epoch_and_leader(&response) {
             self.maybe_transition(cx, rpc, from, epoch, leader);
         }
         match (sent, response) {
-            (SentRequest::Vote { epoch, pre_vote }, PeerResponse::Vote(response)) => {
+            (SentQuorumRequest::Vote { epoch, pre_vote }, PeerResponse::Vote(response)) => {
                 self.on_vote_response(cx, rpc, from, epoch, pre_vote, &response);
             }
-            (SentRequest::Fetch { epoch, offset }, PeerResponse::QuorumFetch(response)) => {
+            (SentQuorumRequest::Fetch { epoch, offset }, PeerResponse::QuorumFetch(response)) => {
                 self.on_fetch_response(cx, rpc, id, from, epoch, offset, response);
             }
-            (SentRequest::Snapshot { epoch }, PeerResponse::FetchSnapshot(response))
+            (SentQuorumRequest::Snapshot { epoch }, PeerResponse::FetchSnapshot(response))
                 if epoch == self.epoch() && self.is_current_fetch(id) =>
             {
                 self.on_snapshot_chunk(cx, rpc, response);
             }
-            (SentRequest::End, PeerResponse::EndQuorumEpoch(_)) => self.on_end_acknowledged(from),
-            (SentRequest::Fetch { .. } | SentRequest::Snapshot { .. }, _) => self.on_fetch_failed(cx, id),
+            (SentQuorumRequest::End, PeerResponse::EndQuorumEpoch(_)) => self.on_end_epoch_response(from),
+            (SentQuorumRequest::Fetch { .. } | SentQuorumRequest::Snapshot { .. }, _) => self.on_fetch_failed(cx, id),
             _ => {}
         }
     }
 
-    /// What was written up to a sequence number is safe.
+    /// Handles the notice that all writes up to a sequence number are persisted.
     pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, seq: u64) {
         self.log.on_persisted(seq);
         self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
-            let DeferredResponse { to, correlation_id, response, .. } =
+            let DeferredPeerResponse { to, correlation_id, response, .. } =
                 self.deferred.pop_front().expect("there is one");
             Rpc::respond(cx, to, correlation_id, response);
         }
         match &self.role {
-            Role::Candidate(_) => self.on_candidate_persisted(cx, rpc),
-            Role::Leader(_) => self.advance_high_watermark(cx),
-            Role::Follower(_) | Role::Unattached(_) => self.on_fetch_persisted(cx, rpc),
-            Role::Prospective(_) | Role::Resigned(_) => {}
+            RoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
+            RoleState::Leader(_) => self.advance_high_watermark(cx),
+            RoleState::Follower(_) | RoleState::Unattached(_) => self.on_fetch_persisted(cx, rpc),
+            RoleState::Prospective(_) | RoleState::Resigned(_) => {}
         }
     }
 
-    /// Does what is due.
+    /// Runs the timers that are due.
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         match &self.role {
-            Role::Unattached(_) => self.wake_unattached(cx, rpc),
-            Role::Prospective(_) | Role::Candidate(_) => self.wake_candidate(cx, rpc),
-            Role::Follower(_) => self.wake_follower(cx, rpc),
-            Role::Leader(_) => self.wake_leader(cx, rpc),
-            Role::Resigned(_) => self.wake_resigned(cx, rpc),
+            RoleState::Unattached(_) => self.wake_unattached(cx, rpc),
+            RoleState::Prospective(_) | RoleState::Candidate(_) => self.wake_candidate(cx, rpc),
+            RoleState::Follower(_) => self.wake_follower(cx, rpc),
+            RoleState::Leader(_) => self.wake_leader(cx, rpc),
+            RoleState::Resigned(_) => self.wake_resigned(cx, rpc),
         }
     }
 
     /// When [`Quorum::on_wake`] has to be called at the latest, and why.
     pub fn next_wake(&self) -> Option<Wake> {
-        let elects = self.takes_part_in_elections();
+        let elects = self.can_join_elections();
         let can_be_candidate = elects && !self.is_stopping;
         match &self.role {
-            Role::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
-            Role::Prospective(candidate) => Some(candidate.next_wake(true)),
-            Role::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
-            Role::Follower(follower) => follower.next_wake(elects, can_be_candidate),
-            Role::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
-            Role::Resigned(resigned) => resigned.next_wake(can_be_candidate),
+            RoleState::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
+            RoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
+            RoleState::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
+            RoleState::Follower(follower) => follower.next_wake(elects, can_be_candidate),
+            RoleState::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
+            RoleState::Resigned(resigned) => resigned.next_wake(can_be_candidate),
         }
     }
 
     /// Sets the election timer of a broker that does not lead. Only simulated clusters use this, to cause a split vote.
     pub fn set_election_timer(&mut self, at: Instant) {
         match &mut self.role {
-            Role::Unattached(unattached) => unattached.deadline = at,
-            Role::Prospective(candidate) | Role::Candidate(candidate) => candidate.deadline = at,
-            Role::Follower(follower) => follower.deadline = at,
-            Role::Resigned(resigned) => resigned.deadline = at,
-            Role::Leader(_) => {}
+            RoleState::Unattached(unattached) => unattached.deadline = at,
+            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => candidate.deadline = at,
+            RoleState::Follower(follower) => follower.deadline = at,
+            RoleState::Resigned(resigned) => resigned.deadline = at,
+            RoleState::Leader(_) => {}
         }
     }
 
@@ -349,31 +355,31 @@ impl Quorum {
     pub fn resign(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
         self.is_stopping = true;
         match &self.role {
-            Role::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
-            Role::Prospective(_) | Role::Candidate(_) => {
+            RoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
+            RoleState::Prospective(_) | RoleState::Candidate(_) => {
                 let epoch = self.epoch();
                 self.become_unattached(cx, epoch, "controlled shutdown");
             }
-            Role::Unattached(_) | Role::Follower(_) | Role::Resigned(_) => {}
+            RoleState::Unattached(_) | RoleState::Follower(_) | RoleState::Resigned(_) => {}
         }
     }
 
     /// Whether this broker leads.
     pub fn is_leader(&self) -> bool {
-        matches!(self.role, Role::Leader(_))
+        matches!(self.role, RoleState::Leader(_))
     }
 
     /// Whether this broker leads and has committed a record of its own epoch: only then it knows all that was
     /// committed, and only then the controller may act.
     pub fn is_leader_caught_up(&self) -> bool {
-        matches!(&self.role, Role::Leader(leader) if self.high_watermark > leader.epoch_start)
+        matches!(&self.role, RoleState::Leader(leader) if self.high_watermark > leader.epoch_start)
     }
 
     /// The leader, as far as this broker knows; `None` if it knows none.
     pub fn leader(&self) -> Option<BrokerId> {
         match &self.role {
-            Role::Leader(_) => Some(self.me),
-            Role::Follower(follower) if !follower.leader_resigned => Some(follower.leader),
+            RoleState::Leader(_) => Some(self.me),
+            RoleState::Follower(follower) if !follower.leader_resigned => Some(follower.leader),
             _ => None,
         }
     }
@@ -404,13 +410,13 @@ impl Quorum {
 
     fn quorum_role(&self) -> QuorumRole {
         match &self.role {
-            Role::Unattached(_) => QuorumRole::Unattached,
-            Role::Prospective(_) => QuorumRole::Prospective,
-            Role::Candidate(_) => QuorumRole::Candidate,
-            Role::Follower(_) if self.is_voter => QuorumRole::Follower,
-            Role::Follower(_) => QuorumRole::Observer,
-            Role::Leader(_) => QuorumRole::Leader,
-            Role::Resigned(_) => QuorumRole::Resigned,
+            RoleState::Unattached(_) => QuorumRole::Unattached,
+            RoleState::Prospective(_) => QuorumRole::Prospective,
+            RoleState::Candidate(_) => QuorumRole::Candidate,
+            RoleState::Follower(_) if self.is_voter => QuorumRole::Follower,
+            RoleState::Follower(_) => QuorumRole::Observer,
+            RoleState::Leader(_) => QuorumRole::Leader,
+            RoleState::Resigned(_) => QuorumRole::Resigned,
         }
     }
 
@@ -441,7 +447,7 @@ impl Quorum {
     /// Responds when the vote and the epoch in the response are safe.
     fn respond_when_persisted(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
         match self.election_seq {
-            Some(seq) => self.deferred.push_back(DeferredResponse { seq, to, correlation_id, response }),
+            Some(seq) => self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response }),
             None => Rpc::respond(cx, to, correlation_id, response),
         }
     }
@@ -453,10 +459,10 @@ impl Quorum {
         to: BrokerId,
         request: PeerRequest,
         timeout_ms: u64,
-        sent: SentRequest,
+        sent: SentQuorumRequest,
     ) -> u64 {
         let id = rpc.send(cx, to, RpcPurpose::Quorum, request, timeout_ms);
-        self.sent.insert(id, (to, sent));
+        self.in_flight.insert(id, (to, sent));
         id
     }
 
@@ -487,9 +493,9 @@ impl Quorum {
         let Some(leader) = leader.filter(|_| epoch == self.epoch()) else { return };
         let is_known = self.election.leader == Some(leader);
         match &self.role {
-            Role::Leader(_) | Role::Resigned(_) | Role::Follower(_) => {}
+            RoleState::Leader(_) | RoleState::Resigned(_) | RoleState::Follower(_) => {}
             // Others may still trust the lost leader: only the leader itself can prove that it is alive.
-            Role::Prospective(_) if is_known && from != leader => {}
+            RoleState::Prospective(_) if is_known && from != leader => {}
             // An epoch has one leader: a broker that names another is wrong.
             _ if self.election.leader.is_some() && !is_known => {}
             _ => self.become_follower(cx, rpc, epoch, leader, "found the leader"),
@@ -499,13 +505,13 @@ impl Quorum {
     fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, reason: &'static str) {
         // Keeps the time of the next election: a candidate that cannot win could delay the others forever.
         let deadline = match &self.role {
-            Role::Unattached(UnattachedState { deadline, .. }) => *deadline,
-            Role::Prospective(candidate) => candidate.deadline,
+            RoleState::Unattached(UnattachedState { deadline, .. }) => *deadline,
+            RoleState::Prospective(candidate) => candidate.deadline,
             _ => self.settings.election_deadline(cx.now, cx.rng),
         };
         let last_queried = match &self.role {
-            Role::Unattached(unattached) => unattached.last_queried,
-            Role::Follower(follower) => Some(follower.leader),
+            RoleState::Unattached(unattached) => unattached.last_queried,
+            RoleState::Follower(follower) => Some(follower.leader),
             _ => None,
         };
         if epoch > self.epoch() {
@@ -514,13 +520,13 @@ impl Quorum {
         }
         self.transition_to(
             cx,
-            Role::Unattached(UnattachedState { deadline, fetch: FetchState::DueAt(cx.now), last_queried }),
+            RoleState::Unattached(UnattachedState { deadline, fetch: QuorumFetchState::DueAt(cx.now), last_queried }),
             reason,
         );
     }
 
     fn become_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc, epoch: i32, leader: BrokerId, reason: &'static str) {
-        assert!(leader != self.me, "nobody follows itself");
+        assert!(leader != self.me, "a broker cannot follow itself");
         let before = self.election;
         if epoch > self.epoch() {
             self.election = ElectionState { epoch, ..ElectionState::default() };
@@ -530,16 +536,16 @@ impl Quorum {
             self.write_election(cx);
         }
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
-        self.transition_to(cx, Role::Follower(FollowerState::new(leader, cx.now, deadline)), reason);
+        self.transition_to(cx, RoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
         self.send_fetch(cx, rpc);
     }
 
-    fn transition_to(&mut self, cx: &mut Ctx, role: Role, reason: &'static str) {
+    fn transition_to(&mut self, cx: &mut Ctx, role: RoleState, reason: &'static str) {
         let from = self.quorum_role();
         let before = std::mem::replace(&mut self.role, role);
         self.emit_role(cx, from, reason);
-        if let Role::Leader(leader) = before {
-            self.fail_parked(cx, leader);
+        if let RoleState::Leader(leader) = before {
+            self.fail_parked_fetches(cx, leader);
         }
     }
 
@@ -559,31 +565,31 @@ impl Quorum {
     }
 }
 
-impl Role {
+impl RoleState {
     /// A broker's role at its start, from its stored state.
     fn recovered(
         me: BrokerId,
         election: &ElectionState,
-        voters: &VoterHistory,
+        voters: &VoterSetHistory,
         settings: &QuorumConfig,
         is_recovering: bool,
         now: Instant,
         rng: &mut Prng,
-    ) -> Role {
+    ) -> RoleState {
         let deadline = settings.election_deadline(now, rng);
-        let unattached = UnattachedState { deadline, fetch: FetchState::AwaitsPersist, last_queried: None };
+        let unattached = UnattachedState { deadline, fetch: QuorumFetchState::AwaitsPersist, last_queried: None };
         match election.leader {
-            _ if is_recovering => Role::Unattached(unattached),
+            _ if is_recovering => RoleState::Unattached(unattached),
             // It has led this epoch and must not continue: others may have what it lost in the crash.
             Some(leader) if leader == me => {
                 let others = voters.current().keys().copied().filter(|id| *id != leader).collect();
-                Role::Resigned(ResignedState::new(now, deadline, others))
+                RoleState::Resigned(ResignedState::new(now, deadline, others))
             }
-            Some(leader) => Role::Follower(FollowerState {
-                fetch: FetchState::AwaitsPersist,
-                ..FollowerState::new(leader, now, now.plus_millis(settings.fetch_timeout_ms))
+            Some(leader) => RoleState::Follower(QuorumFollowerState {
+                fetch: QuorumFetchState::AwaitsPersist,
+                ..QuorumFollowerState::new(leader, now, now.plus_millis(settings.fetch_timeout_ms))
             }),
-            None => Role::Unattached(unattached),
+            None => RoleState::Unattached(unattached),
         }
     }
 }
@@ -591,12 +597,12 @@ impl Role {
 impl QuorumConfig {
     /// A random moment between one and two election timeouts from now (`QuorumState.randomElectionTimeoutMs`).
     fn election_deadline(&self, now: Instant, rng: &mut Prng) -> Instant {
-        now.plus_millis(self.election_timeout_ms + rng.below(self.election_timeout_ms))
+        now.plus_millis(self.election_timeout_ms + rng.next_below(self.election_timeout_ms))
     }
 }
 
 /// The epoch and the leader in a response.
-fn sender_state(response: &PeerResponse) -> Option<(i32, Option<BrokerId>)> {
+fn epoch_and_leader(response: &PeerResponse) -> Option<(i32, Option<BrokerId>)> {
     match response {
         PeerResponse::Vote(response) => Some((response.epoch, response.leader)),
         PeerResponse::BeginQuorumEpoch(response) | PeerResponse::EndQuorumEpoch(response) => {

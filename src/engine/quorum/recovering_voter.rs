@@ -14,16 +14,16 @@
 //! that was committed without it is in the log of another voter whose vote is needed. It also does not vote in an epoch
 //! that any of them has already reached, because it may have voted there before.
 //!
-//! Invariant: this state ends when the removal of the store's notes is synced, so a restart never brings it back. It also
-//! ends when this broker leads with what it has.
+//! Invariant: this state ends when the removal of the loss markers is synced, so a restart never brings it back. It also
+//! ends when this broker becomes the leader with its remaining records.
 
-use crate::data_loss::{self, LogLoss, StoreLosses};
-use crate::io::{Ctx, ReadError};
+use crate::data_loss::{self, LostLogRange, StoreDataLoss};
+use crate::io::{Ctx, LogReadError};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use crate::quorum::Quorum;
-use crate::quorum::recovery::UnreadableData;
-use crate::quorum::request::EpochAndPosition;
+use crate::quorum::recovery::UnreadableQuorumData;
+use crate::quorum::request::VoterPosition;
 use crate::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::peer::VoteRequest;
@@ -38,13 +38,13 @@ const CANDIDATE_AFTER_TIMEOUTS: u64 = 30;
 #[derive(Debug, Clone)]
 pub(super) struct RecoveringVoter {
     /// The losses that have to be recorded and repaired at the start.
-    unrecorded: Option<UnreadableData>,
+    unrecorded: Option<UnreadableQuorumData>,
     /// What is missing of the metadata log, as far as that is known.
-    loss: Option<LogLoss>,
+    loss: Option<LostLogRange>,
     /// It votes and can be a candidate although it may lack records: no other voter has more.
     votes_despite_loss: bool,
     /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
-    reported: BTreeMap<BrokerId, EpochAndPosition>,
+    reported: BTreeMap<BrokerId, VoterPosition>,
     leaderless_since: Instant,
     /// The leader's epoch, and the end of its log at the first fetch.
     first_fetch: Option<(i32, i64)>,
@@ -55,14 +55,17 @@ pub(super) struct RecoveringVoter {
 impl RecoveringVoter {
     /// The recovery state for a store's loss markers and unreadable data; `None` if nothing is lost.
     pub(super) fn from_losses(
-        losses: &StoreLosses,
-        unreadable: Option<UnreadableData>,
+        losses: &StoreDataLoss,
+        unreadable: Option<UnreadableQuorumData>,
         now: Instant,
     ) -> Option<RecoveringVoter> {
         let loss = losses.partitions.get(&PartitionId::METADATA).cloned();
         let is_recorded = loss.is_some() || losses.values.is_some();
-        let everything =
-            losses.everything.clone().map(|reason| UnreadableData { reason, repairs: Vec::new(), is_reported: true });
+        let everything = losses.everything.clone().map(|reason| UnreadableQuorumData {
+            reason,
+            repairs: Vec::new(),
+            is_reported: true,
+        });
         let unrecorded = unreadable.or(everything.filter(|_| !is_recorded));
         (is_recorded || unrecorded.is_some()).then(|| RecoveringVoter {
             unrecorded,
@@ -79,16 +82,16 @@ impl RecoveringVoter {
 impl Quorum {
     /// A part of the log that is committed but not applied cannot be read. The log now ends before it, and the rest is fetched from others. Returns false if
     /// the error is another one.
-    pub fn on_damaged(&mut self, cx: &mut Ctx, error: &ReadError) -> bool {
+    pub fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
         let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else { return false };
         let end = range.start.max(self.applied);
         if !(self.log.start()..self.log.end()).contains(&end) {
             return false;
         }
         let reason = error.reason.clone();
-        let loss = LogLoss { from: end, until: Some(range.end), is_certain: true, reason };
+        let loss = LostLogRange { from: end, until: Some(range.end), is_certain: true, reason };
         let partitions = BTreeMap::from([(PartitionId::METADATA, loss)]);
-        let losses = StoreLosses { partitions, ..StoreLosses::default() };
+        let losses = StoreDataLoss { partitions, ..StoreDataLoss::default() };
         losses.to_ops().into_iter().for_each(|op| cx.write_synced(op));
         self.recovering = RecoveringVoter::from_losses(&losses, None, cx.now);
         self.begin_recovery(cx);
@@ -120,21 +123,21 @@ impl Quorum {
     }
 
     /// Whether it takes part in elections; if not, it looks for the leader instead.
-    pub(super) fn takes_part_in_elections(&self) -> bool {
+    pub(super) fn can_join_elections(&self) -> bool {
         self.is_voter && (self.recovering.is_none() || !self.is_recovering() && self.has_longest_log())
     }
 
     /// At the start: records the losses, in case the broker restarts before they are repaired.
     pub(super) fn begin_recovery(&mut self, cx: &mut Ctx) {
         let Some(recovering) = &mut self.recovering else { return };
-        if let Some(UnreadableData { reason, repairs, is_reported }) = recovering.unrecorded.take() {
+        if let Some(UnreadableQuorumData { reason, repairs, is_reported }) = recovering.unrecorded.take() {
             if !is_reported {
                 cx.emit(EventKind::StoreDamaged { everything: false, reason: reason.clone() });
             }
-            let losses = StoreLosses { values: Some(reason), ..StoreLosses::default() };
+            let losses = StoreDataLoss { values: Some(reason), ..StoreDataLoss::default() };
             losses.to_ops().into_iter().chain(repairs).for_each(|op| cx.write_synced(op));
         }
-        if let Some(LogLoss { from, until, is_certain, reason }) = recovering.loss.clone() {
+        if let Some(LostLogRange { from, until, is_certain, reason }) = recovering.loss.clone() {
             cx.emit(EventKind::LogDamaged { partition: PartitionId::METADATA, from, until, is_certain, reason });
         }
         if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
@@ -146,7 +149,7 @@ impl Quorum {
     }
 
     /// Another voter reports its position. One that just returned may be intact: the wait for a leader restarts.
-    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: EpochAndPosition, now: Instant) {
+    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: VoterPosition, now: Instant) {
         let Some(recovering) = &mut self.recovering else { return };
         match recovering.reported.get_mut(&from) {
             Some(before) => before.position = reported.position,
@@ -158,19 +161,19 @@ impl Quorum {
     }
 
     /// The highest epoch and position of all other voters; `None` until each has reported its own.
-    fn max_of_other_voters(&self) -> Option<EpochAndPosition> {
+    fn max_reported_position(&self) -> Option<VoterPosition> {
         let recovering = self.recovering.as_ref()?;
         let others = self.voters.current().keys().filter(|id| **id != self.me);
-        others.into_iter().try_fold(EpochAndPosition::default(), |most, id| {
+        others.into_iter().try_fold(VoterPosition::default(), |most, id| {
             let one = recovering.reported.get(id)?;
-            Some(EpochAndPosition { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
+            Some(VoterPosition { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
         })
     }
 
     /// Whether it has all records of every other voter, despite its loss.
     fn has_longest_log(&self) -> bool {
         let own = (self.log.last_epoch(), self.log.end());
-        self.max_of_other_voters().is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
+        self.max_reported_position().is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
     }
 
     /// Handles the leader's log end offset and high watermark: removes the loss markers when this voter has caught
@@ -215,7 +218,7 @@ impl Quorum {
     /// have voted in that epoch.
     pub(super) fn withholds_vote(&self, cx: &Ctx, request: &VoteRequest) -> bool {
         let Some(recovering) = &self.recovering else { return false };
-        let Some(others) = self.max_of_other_voters() else { return true };
+        let Some(others) = self.max_reported_position() else { return true };
         let is_new = request.epoch > others.epoch || request.pre_vote && request.epoch == others.epoch;
         let is_furthest = (request.last_epoch, request.last_epoch_end_offset) >= others.position;
         let is_safe = is_new && is_furthest || cx.has_mutant(Mutant::LossNotCompared);
@@ -233,7 +236,7 @@ impl Quorum {
     /// Whether it can now be a candidate, because its log has all remaining records. If so, it votes again.
     pub(super) fn try_resume_candidacy(&mut self, cx: &Ctx) -> bool {
         let is_safe =
-            self.has_longest_log() || cx.has_mutant(Mutant::LossNotCompared) && self.max_of_other_voters().is_some();
+            self.has_longest_log() || cx.has_mutant(Mutant::LossNotCompared) && self.max_reported_position().is_some();
         let is_due =
             self.is_voter && !self.is_stopping && is_safe && self.is_leaderless_for(cx.now, CANDIDATE_AFTER_TIMEOUTS);
         if let Some(recovering) = self.recovering.as_mut().filter(|_| is_due) {

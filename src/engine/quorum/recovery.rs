@@ -4,29 +4,29 @@
 //! Invariant: log and snapshots match: the log starts at the end of a snapshot, or at 0.
 
 use crate::controller::image::MetadataImage;
-use crate::io::{LogRead, ReadError, StorageOp};
+use crate::io::{LogReadError, LogReader, StorageOp};
 use crate::quorum::log::MetadataLog;
-use crate::quorum::voters::VoterChange;
+use crate::quorum::voters::VoterSetChange;
 use crate::quorum::{ElectionState, STATE_KEY, snapshot};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_protocol::peer::SnapshotId;
 
 /// The quorum's state as read from the store: election, snapshots, log and voter changes.
-pub(super) struct RecoveredQuorum {
+pub(super) struct RecoveredQuorumState {
     pub(super) election: ElectionState,
     /// The snapshots that can be read, the latest last.
     pub(super) snapshots: Vec<SnapshotId>,
     /// The latest of them.
     pub(super) latest_image: Option<MetadataImage>,
     pub(super) log: MetadataLog,
-    pub(super) changes: Vec<VoterChange>,
+    pub(super) changes: Vec<VoterSetChange>,
     /// What could not be read, and why.
-    pub(super) unreadable: Option<UnreadableData>,
+    pub(super) unreadable: Option<UnreadableQuorumData>,
 }
 
 /// Data that others have to provide again.
 #[derive(Debug, Clone)]
-pub(super) struct UnreadableData {
+pub(super) struct UnreadableQuorumData {
     pub(super) reason: String,
     /// Removes what is unreadable from the store.
     pub(super) repairs: Vec<StorageOp>,
@@ -34,18 +34,18 @@ pub(super) struct UnreadableData {
     pub(super) is_reported: bool,
 }
 
-impl RecoveredQuorum {
+impl RecoveredQuorumState {
     /// Reads everything.
     ///
     /// # Errors
     /// If the disk fails, or votes or a snapshot cannot be read and there is no other voter.
-    pub(super) fn read(read: &dyn LogRead, has_others: bool) -> Result<RecoveredQuorum, ReadError> {
-        let mut unreadable: Option<UnreadableData> = None;
-        let mut skip_unreadable = |error: ReadError, repair: Option<StorageOp>| {
-            if !has_others && error.damaged.is_none() {
+    pub(super) fn read(read: &dyn LogReader, has_other_voters: bool) -> Result<RecoveredQuorumState, LogReadError> {
+        let mut unreadable: Option<UnreadableQuorumData> = None;
+        let mut skip_unreadable = |error: LogReadError, repair: Option<StorageOp>| {
+            if !has_other_voters && error.damaged.is_none() {
                 return Err(error);
             }
-            let first = || UnreadableData { reason: error.reason, repairs: Vec::new(), is_reported: false };
+            let first = || UnreadableQuorumData { reason: error.reason, repairs: Vec::new(), is_reported: false };
             let so_far = unreadable.get_or_insert_with(first);
             so_far.repairs.extend(repair);
             Ok(())
@@ -53,19 +53,19 @@ impl RecoveredQuorum {
         let election = match read.meta(STATE_KEY).map(|bytes| serde_json::from_slice(&bytes)) {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
-                skip_unreadable(ReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
+                skip_unreadable(LogReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
                 ElectionState::default()
             }
             None => ElectionState::default(),
         };
-        let (mut snapshots, mut latest_image) = (snapshot::list(read), None);
+        let (mut snapshots, mut latest_image) = (snapshot::list_snapshots(read), None);
         while let Some(latest) = snapshots.last().copied() {
-            match snapshot::load(read, latest) {
+            match snapshot::load_snapshot(read, latest) {
                 Ok(image) => {
                     latest_image = Some(image);
                     break;
                 }
-                Err(error) => skip_unreadable(error, Some(StorageOp::DeleteMeta { key: snapshot::key(latest) }))?,
+                Err(error) => skip_unreadable(error, Some(StorageOp::DeleteMeta { key: snapshot::store_key(latest) }))?,
             }
             snapshots.pop();
         }
@@ -82,6 +82,6 @@ impl RecoveredQuorum {
                 },
             }
         };
-        Ok(RecoveredQuorum { election, snapshots, latest_image, log, changes, unreadable })
+        Ok(RecoveredQuorumState { election, snapshots, latest_image, log, changes, unreadable })
     }
 }

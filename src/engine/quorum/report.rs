@@ -7,9 +7,9 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
-use crate::observe::{PendingQuorumRequest, QuorumSnapshot, RecentRecord, VoteDecision};
-use crate::quorum::follower::FetchState;
-use crate::quorum::{Quorum, Role, SentRequest};
+use crate::observe::{MetadataLogEntry, PendingQuorumRequest, QuorumSnapshot, VoteDecision};
+use crate::quorum::follower::QuorumFetchState;
+use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,24 +17,24 @@ use std::sync::Arc;
 /// How many requested votes are kept.
 const VOTE_DECISIONS_MAX: usize = 16;
 /// How many decoded records are kept.
-const RECENT_MAX: usize = 32;
+const RECENT_RECORDS_MAX: usize = 32;
 /// How many of the newest leader epochs are reported.
 const EPOCHS_MAX: usize = 12;
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct RecentRecords(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
+pub(super) struct RecentMetadataLog(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
 
-impl RecentRecords {
+impl RecentMetadataLog {
     /// Adds consecutive records from an offset on.
     pub(super) fn add(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
-        let skipped = records.len().saturating_sub(RECENT_MAX);
+        let skipped = records.len().saturating_sub(RECENT_RECORDS_MAX);
         for (offset, record) in (base_offset..).zip(records).skip(skipped) {
             if self.0.get(&offset).is_none_or(|(known, _)| *known != epoch) {
                 self.0.insert(offset, (epoch, Arc::new(record.clone())));
             }
         }
-        while self.0.len() > RECENT_MAX {
+        while self.0.len() > RECENT_RECORDS_MAX {
             self.0.pop_first();
         }
     }
@@ -44,8 +44,8 @@ impl RecentRecords {
         self.0.split_off(&end);
     }
 
-    fn to_vec(&self) -> Vec<RecentRecord> {
-        let to_record = |(offset, (epoch, record)): (&i64, &(i32, Arc<MetadataRecord>))| RecentRecord {
+    fn to_vec(&self) -> Vec<MetadataLogEntry> {
+        let to_record = |(offset, (epoch, record)): (&i64, &(i32, Arc<MetadataRecord>))| MetadataLogEntry {
             offset: *offset,
             epoch: *epoch,
             record: Arc::clone(record),
@@ -56,9 +56,9 @@ impl RecentRecords {
 
 /// The last requested votes, the newest last. A repeated request is one entry.
 #[derive(Debug, Clone, Default)]
-pub(super) struct VoteDecisions(VecDeque<VoteDecision>);
+pub(super) struct RecentVotes(VecDeque<VoteDecision>);
 
-impl VoteDecisions {
+impl RecentVotes {
     pub(super) fn record(&mut self, decision: VoteDecision) {
         let is_same = |old: &VoteDecision| VoteDecision { at: decision.at, ..*old } == decision;
         self.0.retain(|old| !is_same(old));
@@ -73,7 +73,7 @@ impl Quorum {
     /// This broker's report.
     pub fn snapshot(&self) -> QuorumSnapshot {
         let candidate = match &self.role {
-            Role::Prospective(candidate) | Role::Candidate(candidate) => Some(candidate),
+            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => Some(candidate),
             _ => None,
         };
         let votes = |select: fn(&super::CandidateState) -> Vec<BrokerId>| candidate.map(select).unwrap_or_default();
@@ -93,11 +93,11 @@ impl Quorum {
             votes_refused: votes(|candidate| candidate.rejected.iter().copied().collect()),
             failed_elections: self.failed_elections,
             vote_decisions: self.vote_decisions.0.iter().copied().collect(),
-            requests: self.sent.values().map(|(to, sent)| (*to, to_pending_request(*sent))).collect(),
+            requests: self.in_flight.values().map(|(to, sent)| (*to, to_pending_request(*sent))).collect(),
             timer: self.election_timer(),
             recent_records: self.recent_records.to_vec(),
             followers: match &self.role {
-                Role::Leader(leader) => leader.followers(),
+                RoleState::Leader(leader) => leader.followers(),
                 _ => Vec::new(),
             },
         }
@@ -105,31 +105,31 @@ impl Quorum {
 
     /// When it starts an election, gives up or resigns if nothing happens before, with the timer's name.
     fn election_timer(&self) -> Option<Wake> {
-        let can_be_candidate = self.takes_part_in_elections() && !self.is_stopping;
+        let can_be_candidate = self.can_join_elections() && !self.is_stopping;
         match &self.role {
-            Role::Unattached(unattached) => {
+            RoleState::Unattached(unattached) => {
                 can_be_candidate.then_some(Wake { at: unattached.deadline, reason: "election timeout" })
             }
-            Role::Prospective(candidate) | Role::Candidate(candidate) => Some(candidate.timer()),
-            Role::Follower(follower) => {
-                let runs = can_be_candidate && follower.fetch != FetchState::AwaitsPersist;
+            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => Some(candidate.election_timer()),
+            RoleState::Follower(follower) => {
+                let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            Role::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
-            Role::Resigned(resigned) => {
+            RoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
+            RoleState::Resigned(resigned) => {
                 can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
             }
         }
     }
 }
 
-fn to_pending_request(sent: SentRequest) -> PendingQuorumRequest {
+fn to_pending_request(sent: SentQuorumRequest) -> PendingQuorumRequest {
     match sent {
-        SentRequest::Vote { epoch, pre_vote } => PendingQuorumRequest::Vote { epoch, is_pre_vote: pre_vote },
-        SentRequest::Begin => PendingQuorumRequest::Begin,
-        SentRequest::End => PendingQuorumRequest::End,
-        SentRequest::Fetch { offset, .. } => PendingQuorumRequest::Fetch { offset },
-        SentRequest::Snapshot { .. } => PendingQuorumRequest::Snapshot,
+        SentQuorumRequest::Vote { epoch, pre_vote } => PendingQuorumRequest::Vote { epoch, is_pre_vote: pre_vote },
+        SentQuorumRequest::Begin => PendingQuorumRequest::Begin,
+        SentQuorumRequest::End => PendingQuorumRequest::End,
+        SentQuorumRequest::Fetch { offset, .. } => PendingQuorumRequest::Fetch { offset },
+        SentQuorumRequest::Snapshot { .. } => PendingQuorumRequest::Snapshot,
     }
 }
 
@@ -145,9 +145,9 @@ mod tests {
 
     #[test]
     fn the_newest_records_are_retained_until_they_are_truncated() {
-        let mut recent = RecentRecords::default();
+        let mut recent = RecentMetadataLog::default();
         recent.add(0, 1, &vec![MetadataRecord::NoOp; 100]);
-        let offsets = |recent: &RecentRecords| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
+        let offsets = |recent: &RecentMetadataLog| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
         assert_eq!(offsets(&recent), (68..100).collect::<Vec<_>>());
         recent.truncate(98);
         recent.add(98, 2, &[MetadataRecord::LeaderChange { leader: BrokerId(3), epoch: 2 }]);
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_repeated_vote_request_is_one_entry_and_the_ring_is_bounded() {
-        let mut decisions = VoteDecisions::default();
+        let mut decisions = RecentVotes::default();
         decisions.record(decision(10, 1, Some(VoteRejection::HasLeader(BrokerId(1)))));
         decisions.record(decision(20, 1, Some(VoteRejection::HasLeader(BrokerId(1)))));
         decisions.record(decision(30, 1, None));

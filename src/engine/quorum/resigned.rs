@@ -5,7 +5,7 @@
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
 use crate::io::{Ctx, Wake};
-use crate::quorum::{Quorum, Role, SentRequest};
+use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
 use crate::rpc::Rpc;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -50,18 +50,18 @@ impl Quorum {
     /// Ends its leadership.
     pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
         let preferred = match &self.role {
-            Role::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
+            RoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
         };
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, Role::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
+        self.transition_to(cx, RoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
         self.wake_resigned(cx, rpc);
     }
 
     pub(super) fn wake_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let again_ms = (self.settings.election_timeout_ms / 3).max(1);
+        let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let (me, epoch) = (self.me, self.epoch());
-        let Role::Resigned(resigned) = &mut self.role else { return };
+        let RoleState::Resigned(resigned) = &mut self.role else { return };
         if cx.now >= resigned.deadline {
             if self.is_voter && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");
@@ -71,17 +71,17 @@ impl Quorum {
         if cx.now < resigned.notify_at {
             return;
         }
-        resigned.notify_at = cx.now.plus_millis(again_ms);
+        resigned.notify_at = cx.now.plus_millis(retry_ms);
         let preferred_candidates = resigned.preferred.clone();
         let request = EndQuorumEpochRequest { epoch, leader: me, preferred_candidates };
         for voter in resigned.unacknowledged.clone() {
             let timeout_ms = self.settings.request_timeout_ms;
-            self.send(cx, rpc, voter, PeerRequest::EndQuorumEpoch(request.clone()), timeout_ms, SentRequest::End);
+            self.send(cx, rpc, voter, PeerRequest::EndQuorumEpoch(request.clone()), timeout_ms, SentQuorumRequest::End);
         }
     }
 
-    pub(super) fn on_end_acknowledged(&mut self, from: BrokerId) {
-        if let Role::Resigned(resigned) = &mut self.role {
+    pub(super) fn on_end_epoch_response(&mut self, from: BrokerId) {
+        if let RoleState::Resigned(resigned) = &mut self.role {
             resigned.unacknowledged.remove(&from);
         }
     }

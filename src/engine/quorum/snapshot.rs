@@ -9,11 +9,11 @@
 
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
-use crate::io::{Ctx, LogRead, ReadError, StorageOp};
+use crate::io::{Ctx, LogReadError, LogReader, StorageOp};
 use crate::observe::{EventKind, TruncationReason};
-use crate::quorum::follower::FetchState;
-use crate::quorum::voters::VoterHistory;
-use crate::quorum::{Quorum, Role, SentRequest, log};
+use crate::quorum::follower::QuorumFetchState;
+use crate::quorum::voters::VoterSetHistory;
+use crate::quorum::{Quorum, RoleState, SentQuorumRequest, log};
 use crate::rpc::Rpc;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -28,7 +28,7 @@ const READ_BYTES: usize = 256 * 1024;
 const SNAPSHOT_MIN_BYTES: u64 = 4 * 1024 * 1024;
 /// How much of the log a controlled shutdown leaves to be read at the next start, in bytes.
 const SHUTDOWN_SNAPSHOT_BYTES: u64 = 1024 * 1024;
-const PREFIX: &str = "snapshot/";
+const SNAPSHOT_PREFIX: &str = "snapshot/";
 
 /// What is committed and was not returned before.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,8 +46,8 @@ pub enum CommittedMetadata {
 }
 
 /// The store's name of a snapshot: padded, so that names sort as offsets do.
-pub(super) fn key(snapshot: SnapshotId) -> String {
-    format!("{PREFIX}{:020}-{:010}", snapshot.end_offset, snapshot.epoch)
+pub(super) fn store_key(snapshot: SnapshotId) -> String {
+    format!("{SNAPSHOT_PREFIX}{:020}-{:010}", snapshot.end_offset, snapshot.epoch)
 }
 
 fn byte_count(bytes: &[u8]) -> u64 {
@@ -55,25 +55,25 @@ fn byte_count(bytes: &[u8]) -> u64 {
 }
 
 /// The size of the latest of these, in bytes; 0 if there is none.
-pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogRead) -> u64 {
-    snapshots.last().and_then(|latest| read.meta(&key(*latest))).map_or(0, |bytes| byte_count(&bytes))
+pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogReader) -> u64 {
+    snapshots.last().and_then(|latest| read.meta(&store_key(*latest))).map_or(0, |bytes| byte_count(&bytes))
 }
 
 /// The snapshots in the store, the latest last.
-pub(super) fn list(read: &dyn LogRead) -> Vec<SnapshotId> {
-    let parse = |key: &String| {
-        let (end_offset, epoch) = key.strip_prefix(PREFIX)?.split_once('-')?;
+pub(super) fn list_snapshots(read: &dyn LogReader) -> Vec<SnapshotId> {
+    let parse = |store_key: &String| {
+        let (end_offset, epoch) = store_key.strip_prefix(SNAPSHOT_PREFIX)?.split_once('-')?;
         Some(SnapshotId { end_offset: end_offset.parse().ok()?, epoch: epoch.parse().ok()? })
     };
-    read.meta_keys(PREFIX).iter().filter_map(parse).collect()
+    read.meta_keys(SNAPSHOT_PREFIX).iter().filter_map(parse).collect()
 }
 
 /// A snapshot's image.
-pub(super) fn load(read: &dyn LogRead, snapshot: SnapshotId) -> Result<MetadataImage, ReadError> {
-    let key = key(snapshot);
-    let read_error = |reason: String| ReadError::disk_failure(LogId::METADATA, reason);
-    let bytes = read.meta(&key).ok_or_else(|| read_error(format!("{key} is gone")))?;
-    MetadataImage::from_bytes(&bytes).map_err(|error| read_error(format!("{key}: {error}")))
+pub(super) fn load_snapshot(read: &dyn LogReader, snapshot: SnapshotId) -> Result<MetadataImage, LogReadError> {
+    let store_key = store_key(snapshot);
+    let read_error = |reason: String| LogReadError::disk_failure(LogId::METADATA, reason);
+    let bytes = read.meta(&store_key).ok_or_else(|| read_error(format!("{store_key} is gone")))?;
+    MetadataImage::from_bytes(&bytes).map_err(|error| read_error(format!("{store_key}: {error}")))
 }
 
 impl Quorum {
@@ -83,9 +83,9 @@ impl Quorum {
     /// If the store cannot read the log, or a record is not of this release.
     pub fn take_committed(
         &mut self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         max_records: usize,
-    ) -> Result<Vec<CommittedMetadata>, ReadError> {
+    ) -> Result<Vec<CommittedMetadata>, LogReadError> {
         let mut taken = Vec::new();
         let mut count = 0;
         if let Some(image) = self.pending_snapshot.take() {
@@ -111,7 +111,7 @@ impl Quorum {
                 assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
                 self.applied = batch.header.next_offset();
                 let (base_offset, epoch) = (batch.header.base_offset, batch.header.leader_epoch);
-                let cached = if let Role::Leader(leader) = &mut self.role {
+                let cached = if let RoleState::Leader(leader) = &mut self.role {
                     leader.take_cached_records(base_offset)
                 } else {
                     None
@@ -142,8 +142,8 @@ impl Quorum {
     /// If the image is ahead of what is committed.
     pub fn maybe_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         // A start reads the log after the snapshot, which should take no longer than reading the snapshot itself.
-        let worth_it = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
-        self.snapshot_if_grown(cx, image, worth_it);
+        let threshold = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
+        self.snapshot_if_grown(cx, image, threshold);
     }
 
     /// The last snapshot in a controlled shutdown, so that the next start has little to read.
@@ -166,7 +166,7 @@ impl Quorum {
         let sync = self.must_sync();
         let value = image.to_bytes();
         self.snapshot_size = byte_count(&value);
-        write_op(cx, StorageOp::PutMeta { key: key(snapshot), value }, sync);
+        write_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value }, sync);
         self.log.trim(cx, snapshot, sync);
         self.voters.trim(snapshot.end_offset);
         self.add_snapshot(cx, snapshot);
@@ -177,7 +177,7 @@ impl Quorum {
         self.snapshots.push(snapshot);
         let excess = self.snapshots.len().saturating_sub(2);
         for old in self.snapshots.drain(..excess) {
-            cx.write(StorageOp::DeleteMeta { key: key(old) });
+            cx.write(StorageOp::DeleteMeta { key: store_key(old) });
         }
     }
 
@@ -198,18 +198,18 @@ impl Quorum {
             bytes: Bytes::new(),
         };
         if response.error.is_none()
-            && let Role::Leader(leader) = &mut self.role
+            && let RoleState::Leader(leader) = &mut self.role
         {
             leader.record_contact(from, cx.now);
             let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
             let is_known = self.snapshots.contains(&request.snapshot);
-            let held = held.or_else(|| Some((request.snapshot, cx.log().meta(&key(request.snapshot))?)));
+            let held = held.or_else(|| Some((request.snapshot, cx.log().meta(&store_key(request.snapshot))?)));
             match held.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
                 Some((id, bytes)) => {
                     response.size = byte_count(&bytes);
-                    match chunk(&bytes, request.position, request.max_bytes) {
-                        Some(chunk) => response.bytes = chunk,
+                    match snapshot_chunk(&bytes, request.position, request.max_bytes) {
+                        Some(snapshot_chunk) => response.bytes = snapshot_chunk,
                         None => response.error = ErrorCode::PositionOutOfRange,
                     }
                     leader.served_snapshot = Some((id, bytes));
@@ -221,7 +221,7 @@ impl Quorum {
 
     /// Fetches the next piece from the leader.
     pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Follower(follower) = &self.role else { return };
+        let RoleState::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
         let position = byte_count(&download.bytes);
         let (to, snapshot) = (follower.leader, download.snapshot);
@@ -233,15 +233,15 @@ impl Quorum {
             max_bytes: CHUNK_BYTES,
         });
         let timeout_ms = self.settings.request_timeout_ms;
-        let id = self.send(cx, rpc, to, request, timeout_ms, SentRequest::Snapshot { epoch: self.epoch() });
-        self.set_fetch(FetchState::InFlight(id));
+        let id = self.send(cx, rpc, to, request, timeout_ms, SentQuorumRequest::Snapshot { epoch: self.epoch() });
+        self.set_fetch_state(QuorumFetchState::InFlight(id));
     }
 
     /// A piece has arrived from the current leader, in its epoch.
     pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc, response: FetchSnapshotResponse) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
-        let Role::Follower(follower) = &mut self.role else { return };
+        let RoleState::Follower(follower) = &mut self.role else { return };
         let Some(download) = &mut follower.download else { return };
         let position = byte_count(&download.bytes);
         let fits = response.error.is_none()
@@ -251,7 +251,7 @@ impl Quorum {
         if !fits {
             // The snapshot was deleted or replaced: the next Fetch returns the new one.
             follower.download = None;
-            follower.fetch = FetchState::DueAt(retry_at);
+            follower.fetch = QuorumFetchState::DueAt(retry_at);
             return;
         }
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
@@ -261,13 +261,13 @@ impl Quorum {
             self.fetch_snapshot_chunk(cx, rpc);
             return;
         }
-        let download = follower.download.take().expect("a download is under way");
-        follower.fetch = FetchState::DueAt(retry_at);
+        let download = follower.download.take().expect("a download is in progress");
+        follower.fetch = QuorumFetchState::DueAt(retry_at);
         let bytes = download.bytes.freeze();
         match MetadataImage::from_bytes(&bytes) {
             Ok(image) if image.end_offset == download.snapshot.end_offset => {
                 self.install_snapshot(cx, download.snapshot, bytes, image);
-                self.set_fetch(FetchState::DueAt(cx.now));
+                self.set_fetch_state(QuorumFetchState::DueAt(cx.now));
                 self.send_fetch(cx, rpc);
             }
             _ => {}
@@ -281,7 +281,7 @@ impl Quorum {
         }
         let (from, to) = (self.log.end(), snapshot.end_offset);
         self.snapshot_size = byte_count(&bytes);
-        write_op(cx, StorageOp::PutMeta { key: key(snapshot), value: bytes }, true);
+        write_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
         self.log.reset(cx, snapshot, true);
         self.recent_records.truncate(0);
         if self.snapshots.last() != Some(&snapshot) {
@@ -293,7 +293,7 @@ impl Quorum {
         }
         self.high_watermark = snapshot.end_offset;
         let before = self.voters.current().clone();
-        self.voters = VoterHistory::new(&self.initial_voters, Some(&image.voters), Vec::new());
+        self.voters = VoterSetHistory::new(&self.initial_voters, Some(&image.voters), Vec::new());
         self.pending_snapshot = Some(image);
         cx.emit(EventKind::SnapshotLoaded { end_offset: snapshot.end_offset });
         if *self.voters.current() != before {
@@ -307,7 +307,7 @@ fn write_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
 }
 
 /// A piece of a snapshot; `None` if it starts beyond the end.
-fn chunk(bytes: &Bytes, position: u64, max_bytes: u32) -> Option<Bytes> {
+fn snapshot_chunk(bytes: &Bytes, position: u64, max_bytes: u32) -> Option<Bytes> {
     let from = usize::try_from(position).ok().filter(|from| *from < bytes.len())?;
     let size = usize::try_from(max_bytes.min(CHUNK_BYTES)).ok()?.min(bytes.len() - from);
     Some(bytes.slice(from..from + size))

@@ -4,8 +4,8 @@
 //! It may have voted in this epoch: the election has that state, not the role.
 
 use crate::io::{Ctx, Wake};
-use crate::quorum::follower::FetchState;
-use crate::quorum::{Quorum, Role};
+use crate::quorum::follower::QuorumFetchState;
+use crate::quorum::{Quorum, RoleState};
 use crate::rpc::Rpc;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -16,7 +16,7 @@ pub(super) struct UnattachedState {
     /// When a voter starts an election.
     pub(super) deadline: Instant,
     /// An observer's request for the leader.
-    pub(super) fetch: FetchState,
+    pub(super) fetch: QuorumFetchState,
     /// The voter that the observer asked last. It asks others first, because a dead one costs a timeout each time.
     pub(super) last_queried: Option<BrokerId>,
 }
@@ -26,7 +26,7 @@ impl UnattachedState {
         if is_voter {
             return can_be_candidate.then_some(Wake { at: self.deadline, reason: "election timeout" });
         }
-        self.fetch.due().map(|at| Wake { at, reason: "looks for the leader" })
+        self.fetch.due_at().map(|at| Wake { at, reason: "looks for the leader" })
     }
 }
 
@@ -34,21 +34,21 @@ impl Quorum {
     /// The voter to ask next.
     pub(super) fn next_voter_to_query(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
         let mut voters = self.other_voters();
-        let Role::Unattached(unattached) = &mut self.role else { return None };
+        let RoleState::Unattached(unattached) = &mut self.role else { return None };
         if voters.len() > 1 {
             voters.retain(|voter| unattached.last_queried != Some(*voter));
         }
-        unattached.last_queried = cx.rng.pick(&voters).copied();
+        unattached.last_queried = cx.rng.choose(&voters).copied();
         unattached.last_queried
     }
 
     pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
-        let Role::Unattached(unattached) = &self.role else { return };
-        if self.takes_part_in_elections() {
+        let RoleState::Unattached(unattached) = &self.role else { return };
+        if self.can_join_elections() {
             if cx.now >= unattached.deadline && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");
             }
-        } else if unattached.fetch.due().is_some_and(|at| cx.now >= at) {
+        } else if unattached.fetch.due_at().is_some_and(|at| cx.now >= at) {
             if self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, "there is no leader, and no voter with complete data");
             } else {

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// A change of the voters in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct VoterChange {
+pub(super) struct VoterSetChange {
     /// The offset of its record.
     pub(super) offset: i64,
     /// The voters from there on.
@@ -63,19 +63,23 @@ pub enum VoterChangeError {
 
 /// The voters over the length of the log.
 #[derive(Debug, Clone)]
-pub(super) struct VoterHistory {
+pub(super) struct VoterSetHistory {
     /// The voters where the log starts, and whether a record or snapshot has said so.
     base: VoterSet,
     base_is_recorded: bool,
-    changes: Vec<VoterChange>,
+    changes: Vec<VoterSetChange>,
 }
 
-impl VoterHistory {
+impl VoterSetHistory {
     /// The initial voters of the cluster, or those of a snapshot, and the changes since.
-    pub(super) fn new(initial: &VoterSet, snapshot: Option<&VoterSet>, changes: Vec<VoterChange>) -> VoterHistory {
+    pub(super) fn new(
+        initial: &VoterSet,
+        snapshot: Option<&VoterSet>,
+        changes: Vec<VoterSetChange>,
+    ) -> VoterSetHistory {
         let recorded = snapshot.filter(|voters| !voters.is_empty());
         let base = recorded.unwrap_or(initial).clone();
-        VoterHistory { base, base_is_recorded: recorded.is_some(), changes }
+        VoterSetHistory { base, base_is_recorded: recorded.is_some(), changes }
     }
 
     /// The voters now.
@@ -89,7 +93,7 @@ impl VoterHistory {
     }
 
     /// The offset of the last change in the log.
-    pub(super) fn last_change(&self) -> Option<i64> {
+    pub(super) fn last_change_offset(&self) -> Option<i64> {
         self.changes.last().map(|change| change.offset)
     }
 
@@ -104,8 +108,11 @@ impl VoterHistory {
     }
 
     /// A change was appended.
-    pub(super) fn push(&mut self, change: VoterChange) {
-        assert!(self.last_change().is_none_or(|last| last < change.offset), "changes of the voters come in order");
+    pub(super) fn push(&mut self, change: VoterSetChange) {
+        assert!(
+            self.last_change_offset().is_none_or(|last| last < change.offset),
+            "changes of the voters come in order"
+        );
         self.changes.push(change);
     }
 
@@ -131,23 +138,23 @@ mod tests {
     use super::*;
     use uuid::Uuid;
 
-    fn set(directories: &[u128]) -> VoterSet {
+    fn voter_set(directories: &[u128]) -> VoterSet {
         (1..).map(BrokerId).zip(directories.iter().map(|d| DirectoryId(Uuid::from_u128(*d)))).collect()
     }
 
     #[test]
     fn the_latest_change_counts_until_it_is_truncated_and_a_trim_keeps_it() {
-        let change = |offset, voters| VoterChange { offset, voters };
-        let mut history = VoterHistory::new(&set(&[1, 2, 3]), Some(&VoterSet::new()), Vec::new());
+        let change = |offset, voters| VoterSetChange { offset, voters };
+        let mut history = VoterSetHistory::new(&voter_set(&[1, 2, 3]), Some(&VoterSet::new()), Vec::new());
         assert!(!history.is_recorded());
-        history.push(change(1, set(&[1, 2, 3])));
-        history.push(change(9, set(&[1, 2, 4])));
+        history.push(change(1, voter_set(&[1, 2, 3])));
+        history.push(change(9, voter_set(&[1, 2, 4])));
         assert!(!history.is_voter(BrokerId(3), DirectoryId(Uuid::from_u128(3))));
         assert!(history.truncate(9) && !history.truncate(9));
-        assert_eq!(history.current(), &set(&[1, 2, 3]));
-        history.push(change(9, set(&[1, 2, 5])));
+        assert_eq!(history.current(), &voter_set(&[1, 2, 3]));
+        history.push(change(9, voter_set(&[1, 2, 5])));
         history.trim(20);
-        assert_eq!((history.current(), history.last_change()), (&set(&[1, 2, 5]), None));
+        assert_eq!((history.current(), history.last_change_offset()), (&voter_set(&[1, 2, 5]), None));
         assert!(history.is_recorded() && history.majority() == 2);
     }
 }

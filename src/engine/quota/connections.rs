@@ -5,7 +5,7 @@
 
 use crate::quota::image::QuotaImage;
 use crate::quota::limit::QuotaLimit;
-use crate::quota::rate::{QuotaWindows, Rate};
+use crate::quota::rate::{QuotaWindows, SampledRate};
 use crate::time::Instant;
 use core::net::IpAddr;
 use std::collections::BTreeMap;
@@ -16,12 +16,18 @@ const ADDRESSES_MAX: usize = 1_024;
 /// The rates of new connections to a broker.
 #[derive(Debug, Clone, Default)]
 pub struct ConnectionQuotas {
-    rates: BTreeMap<IpAddr, Rate>,
+    rates: BTreeMap<IpAddr, SampledRate>,
 }
 
 impl ConnectionQuotas {
     /// Counts a new connection. Returns the delay before it is closed, in milliseconds; `None` if it is accepted.
-    pub fn open(&mut self, quotas: &QuotaImage, windows: QuotaWindows, now: Instant, address: IpAddr) -> Option<u64> {
+    pub fn record_connection(
+        &mut self,
+        quotas: &QuotaImage,
+        windows: QuotaWindows,
+        now: Instant,
+        address: IpAddr,
+    ) -> Option<u64> {
         let limit = quotas.for_address(address)?;
         let now_ms = now.as_millis();
         if self.rates.len() >= ADDRESSES_MAX {
@@ -43,21 +49,22 @@ impl ConnectionQuotas {
 mod tests {
     use super::*;
     use crate::controller::record::MetadataRecord;
-    use crate::quota::limit::{QuotaEntity, QuotaKey};
+    use crate::quota::limit::{QuotaEntity, QuotaType};
 
     #[test]
     fn only_the_address_that_exceeds_its_quota_is_delayed() {
         let (mut quotas, mut connections, windows) =
             (QuotaImage::default(), ConnectionQuotas::default(), QuotaWindows::default());
-        let [loud, calm] = ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
+        let [exceeding, within_quota] = ["10.0.0.7", "10.0.0.8"].map(|address| address.parse().expect("an address"));
         let now = Instant::from_millis(1_000);
-        assert_eq!(connections.open(&quotas, windows, now, loud), None);
+        assert_eq!(connections.record_connection(&quotas, windows, now, exceeding), None);
         let entity = QuotaEntity { ip: Some(String::new()), ..QuotaEntity::default() };
-        let (key, value) = (QuotaKey::ConnectionCreationRate, Some(QuotaLimit::from_integer(2)));
+        let (key, value) = (QuotaType::ConnectionCreationRate, Some(QuotaLimit::from_integer(2)));
         quotas.apply(&MetadataRecord::ClientQuota { entity, key, value });
-        let held = (0..25).filter_map(|_| connections.open(&quotas, windows, now, loud)).collect::<Vec<_>>();
+        let held =
+            (0..25).filter_map(|_| connections.record_connection(&quotas, windows, now, exceeding)).collect::<Vec<_>>();
         assert_eq!(held, [500; 5], "twenty in ten seconds, and then each waits for its turn");
-        assert_eq!(connections.open(&quotas, windows, now, calm), None);
-        assert_eq!(connections.open(&quotas, windows, now.plus_millis(11_000), loud), None);
+        assert_eq!(connections.record_connection(&quotas, windows, now, within_quota), None);
+        assert_eq!(connections.record_connection(&quotas, windows, now.plus_millis(11_000), exceeding), None);
     }
 }

@@ -4,7 +4,7 @@
 //! Kafka's order (`ClientQuotaManager`): the most specific entity first, and users before client ids.
 
 use crate::controller::record::{MetadataRecord, pairs};
-use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use core::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// Clients whose usage is counted together: with the same user, the same client id, or both. Empty names match all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "named for what they are")]
-pub struct QuotaGroup {
+pub struct QuotaSharingKey {
     pub user: String,
     pub client_id: String,
 }
@@ -21,7 +21,7 @@ pub struct QuotaGroup {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotaImage {
     #[serde(with = "pairs")]
-    entities: BTreeMap<QuotaEntity, BTreeMap<QuotaKey, QuotaLimit>>,
+    entities: BTreeMap<QuotaEntity, BTreeMap<QuotaType, QuotaLimit>>,
 }
 
 impl QuotaImage {
@@ -34,22 +34,22 @@ impl QuotaImage {
         self.entities.is_empty()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<QuotaKey, QuotaLimit>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&QuotaEntity, &BTreeMap<QuotaType, QuotaLimit>)> {
         self.entities.iter()
     }
 
     /// The limit that is set for exactly this entity.
-    pub fn get(&self, entity: &QuotaEntity, key: QuotaKey) -> Option<QuotaLimit> {
+    pub fn get(&self, entity: &QuotaEntity, key: QuotaType) -> Option<QuotaLimit> {
         self.entities.get(entity)?.get(&key).copied()
     }
 
     /// Whether any entity has a quota of a type.
-    pub fn has_quota(&self, key: QuotaKey) -> bool {
+    pub fn has_quota(&self, key: QuotaType) -> bool {
         self.entities.values().any(|quotas| quotas.contains_key(&key))
     }
 
     /// The quota that applies to a client, and the clients that share it. Brokers have no user name, and no quota.
-    pub fn for_client(&self, key: QuotaKey, user: &str, client_id: &str) -> Option<(QuotaGroup, QuotaLimit)> {
+    pub fn for_client(&self, key: QuotaType, user: &str, client_id: &str) -> Option<(QuotaSharingKey, QuotaLimit)> {
         if user.is_empty() {
             return None;
         }
@@ -73,7 +73,7 @@ impl QuotaImage {
                 QuotaEntity { user: of_user.map(str::to_owned), client_id: of_client.map(str::to_owned), ip: None };
             let limit = self.get(&entity, key)?;
             let counted = |name: &str, counts: bool| if counts { name.to_owned() } else { String::new() };
-            let group = QuotaGroup {
+            let group = QuotaSharingKey {
                 user: counted(user, of_user.is_some()),
                 client_id: counted(client_id, of_client.is_some()),
             };
@@ -84,7 +84,7 @@ impl QuotaImage {
     /// The maximum number of new connections per second from an address.
     pub fn for_address(&self, address: IpAddr) -> Option<QuotaLimit> {
         let named = |ip: String| QuotaEntity { ip: Some(ip), ..QuotaEntity::default() };
-        let limit = |entity: &QuotaEntity| self.get(entity, QuotaKey::ConnectionCreationRate);
+        let limit = |entity: &QuotaEntity| self.get(entity, QuotaType::ConnectionCreationRate);
         limit(&named(address.to_canonical().to_string())).or_else(|| limit(&named(String::new())))
     }
 
@@ -106,7 +106,7 @@ impl QuotaImage {
 mod tests {
     use super::*;
 
-    const KEY: QuotaKey = QuotaKey::ProducerByteRate;
+    const KEY: QuotaType = QuotaType::ProducerByteRate;
 
     fn entity(user: Option<&str>, client_id: Option<&str>) -> QuotaEntity {
         QuotaEntity { user: user.map(str::to_owned), client_id: client_id.map(str::to_owned), ip: None }
@@ -150,7 +150,7 @@ mod tests {
             let record =
                 MetadataRecord::ClientQuota { entity, key: KEY, value: Some(QuotaLimit::from_integer(number)) };
             image.apply(&record);
-            let group = QuotaGroup { user: user.to_owned(), client_id: client_id.to_owned() };
+            let group = QuotaSharingKey { user: user.to_owned(), client_id: client_id.to_owned() };
             assert_eq!(
                 image.for_client(KEY, "app", "loud"),
                 Some((group, QuotaLimit::from_integer(number))),
@@ -160,12 +160,12 @@ mod tests {
         // It has no client id: the user's quota applies.
         assert_eq!(image.for_client(KEY, "app", "").map(|(_, limit)| limit), Some(QuotaLimit::from_integer(6)));
         assert_eq!(image.for_client(KEY, "", "loud"), None, "a broker");
-        assert_eq!(image.for_client(QuotaKey::ConsumerByteRate, "app", "loud"), None);
+        assert_eq!(image.for_client(QuotaType::ConsumerByteRate, "app", "loud"), None);
     }
 
     #[test]
     fn addresses_have_their_own_quota_or_that_of_all_others() {
-        let key = QuotaKey::ConnectionCreationRate;
+        let key = QuotaType::ConnectionCreationRate;
         let mut image = QuotaImage::default();
         for (ip, limit) in [("", 5), ("10.0.0.7", 2)] {
             let entity = QuotaEntity { ip: Some(ip.to_owned()), ..QuotaEntity::default() };

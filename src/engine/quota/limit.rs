@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// The type of a quota, with Kafka's name (`QuotaConfig`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum QuotaKey {
+pub enum QuotaType {
     /// Bytes per second that producers write to a broker.
     ProducerByteRate,
     /// Bytes per second that consumers read from a broker.
@@ -20,41 +20,41 @@ pub enum QuotaKey {
     ConnectionCreationRate,
 }
 
-impl QuotaKey {
-    pub const ALL: [QuotaKey; 5] = [
-        QuotaKey::ProducerByteRate,
-        QuotaKey::ConsumerByteRate,
-        QuotaKey::RequestPercentage,
-        QuotaKey::ControllerMutationRate,
-        QuotaKey::ConnectionCreationRate,
+impl QuotaType {
+    pub const ALL: [QuotaType; 5] = [
+        QuotaType::ProducerByteRate,
+        QuotaType::ConsumerByteRate,
+        QuotaType::RequestPercentage,
+        QuotaType::ControllerMutationRate,
+        QuotaType::ConnectionCreationRate,
     ];
 
     /// Kafka's name.
     pub fn name(self) -> &'static str {
         match self {
-            QuotaKey::ProducerByteRate => "producer_byte_rate",
-            QuotaKey::ConsumerByteRate => "consumer_byte_rate",
-            QuotaKey::RequestPercentage => "request_percentage",
-            QuotaKey::ControllerMutationRate => "controller_mutation_rate",
-            QuotaKey::ConnectionCreationRate => "connection_creation_rate",
+            QuotaType::ProducerByteRate => "producer_byte_rate",
+            QuotaType::ConsumerByteRate => "consumer_byte_rate",
+            QuotaType::RequestPercentage => "request_percentage",
+            QuotaType::ControllerMutationRate => "controller_mutation_rate",
+            QuotaType::ConnectionCreationRate => "connection_creation_rate",
         }
     }
 
-    pub fn by_name(name: &str) -> Option<QuotaKey> {
-        QuotaKey::ALL.into_iter().find(|key| key.name() == name)
+    pub fn by_name(name: &str) -> Option<QuotaType> {
+        QuotaType::ALL.into_iter().find(|key| key.name() == name)
     }
 
     /// Whether it applies to addresses; the others apply to users and clients.
     pub fn is_ip_quota(self) -> bool {
-        self == QuotaKey::ConnectionCreationRate
+        self == QuotaType::ConnectionCreationRate
     }
 
     /// The largest integer that it can have; `None` if it may have a fraction.
     pub fn integer_max(self) -> Option<u64> {
         match self {
-            QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => Some(1 << 63),
-            QuotaKey::ConnectionCreationRate => Some(i32::MAX.unsigned_abs().into()),
-            QuotaKey::RequestPercentage | QuotaKey::ControllerMutationRate => None,
+            QuotaType::ProducerByteRate | QuotaType::ConsumerByteRate => Some(1 << 63),
+            QuotaType::ConnectionCreationRate => Some(i32::MAX.unsigned_abs().into()),
+            QuotaType::RequestPercentage | QuotaType::ControllerMutationRate => None,
         }
     }
 }
@@ -107,12 +107,12 @@ impl fmt::Display for QuotaLimit {
 /// A text that is not a valid limit: limits are numbers above 0.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no number above 0")]
-pub struct ParseLimitError(String);
+pub struct ParseQuotaLimitError(String);
 
 impl FromStr for QuotaLimit {
-    type Err = ParseLimitError;
+    type Err = ParseQuotaLimitError;
 
-    fn from_str(text: &str) -> Result<QuotaLimit, ParseLimitError> {
+    fn from_str(text: &str) -> Result<QuotaLimit, ParseQuotaLimitError> {
         let read = || {
             let (integer, fraction) = text.split_once('.').unwrap_or((text, "0"));
             let is_number = |digits: &str| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
@@ -126,7 +126,7 @@ impl FromStr for QuotaLimit {
             let is_zero = billionths == 0 && text.bytes().all(|digit| matches!(digit, b'0' | b'.'));
             (!is_zero).then_some(QuotaLimit(billionths.max(1)))
         };
-        read().ok_or_else(|| ParseLimitError(text.to_owned()))
+        read().ok_or_else(|| ParseQuotaLimitError(text.to_owned()))
     }
 }
 
@@ -137,9 +137,9 @@ impl From<QuotaLimit> for String {
 }
 
 impl TryFrom<String> for QuotaLimit {
-    type Error = ParseLimitError;
+    type Error = ParseQuotaLimitError;
 
-    fn try_from(text: String) -> Result<QuotaLimit, ParseLimitError> {
+    fn try_from(text: String) -> Result<QuotaLimit, ParseQuotaLimitError> {
         text.parse()
     }
 }

@@ -9,14 +9,14 @@
 //! | `connections.rs` | new connections by address |
 //! | `mutations.rs` | partitions that the controller creates and deletes |
 //!
-//! A request is noted when it arrives, and charged when it is answered. The response goes out at once with the client's
+//! A request is recorded when it arrives, and charged with its response. The response goes out at once with the client's
 //! throttle time. Its connection is muted for that time, so that clients that ignore it wait too.
 //!
 //! Invariants: without quotas, a request only costs the check of an option. Each broker counts separately, as in Kafka.
 //!
 //! Deviations from Kafka: a Produce request counts with its records, without the frame around them. A throttled Fetch loses its records, but not its
 //! other fields. A consumer that got no records in all windows gets them whatever their size; otherwise it would never progress. The time of a
-//! request is that of its step (live), or [`SIMULATED_NS`] (simulated).
+//! request is that of its step (live), or [`SIMULATED_REQUEST_NS`] (simulated).
 
 pub mod connections;
 pub mod image;
@@ -26,24 +26,24 @@ pub mod rate;
 
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::observe::EventKind;
-use crate::quota::limit::{ONE, QuotaKey, QuotaLimit};
+use crate::quota::limit::{ONE, QuotaLimit, QuotaType};
 use crate::time::Instant;
-use image::{QuotaGroup, QuotaImage};
+use image::{QuotaImage, QuotaSharingKey};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::ConnectionId;
-use rate::{QuotaWindows, Rate};
+use rate::{QuotaWindows, SampledRate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The thread time of a request to a simulated broker, in nanoseconds.
-pub const SIMULATED_NS: u64 = 100_000;
+pub const SIMULATED_REQUEST_NS: u64 = 100_000;
 /// How often old usage is removed, in milliseconds.
-const SWEEP_MS: u64 = 10_000;
+const SWEEP_INTERVAL_MS: u64 = 10_000;
 
 /// A quota of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct AppliedQuota {
-    group: Arc<QuotaGroup>,
+    group: Arc<QuotaSharingKey>,
     limit: QuotaLimit,
 }
 
@@ -59,7 +59,7 @@ struct ClientQuotas {
 
 /// A request without a response yet.
 #[derive(Debug, Clone)]
-struct InFlightRequest {
+struct UnchargedRequest {
     connection: ConnectionId,
     client: Arc<ClientQuotas>,
     /// The size of its records, in bytes.
@@ -69,7 +69,7 @@ struct InFlightRequest {
 /// The usage of a quota.
 #[derive(Debug, Clone, Default)]
 struct QuotaUsage {
-    rate: Rate,
+    rate: SampledRate,
     /// The end of the last throttling.
     throttled_until: Option<Instant>,
 }
@@ -80,8 +80,8 @@ pub(crate) struct QuotaManager {
     image: Arc<QuotaImage>,
     windows: QuotaWindows,
     clients: BTreeMap<ConnectionId, Arc<ClientQuotas>>,
-    in_flight: BTreeMap<RequestToken, InFlightRequest>,
-    meters: BTreeMap<(QuotaKey, Arc<QuotaGroup>), QuotaUsage>,
+    in_flight: BTreeMap<RequestToken, UnchargedRequest>,
+    usage: BTreeMap<(QuotaType, Arc<QuotaSharingKey>), QuotaUsage>,
     has_request_quota: bool,
     next_sweep: Instant,
 }
@@ -96,7 +96,7 @@ impl QuotaManager {
         let quotas = quotas.get_or_insert_with(|| Box::new(QuotaManager::new(windows)));
         if !Arc::ptr_eq(&quotas.image, image) {
             quotas.image = Arc::clone(image);
-            quotas.has_request_quota = image.has_quota(QuotaKey::RequestPercentage);
+            quotas.has_request_quota = image.has_quota(QuotaType::RequestPercentage);
             quotas.clients.clear();
         }
     }
@@ -107,7 +107,7 @@ impl QuotaManager {
             windows,
             clients: BTreeMap::new(),
             in_flight: BTreeMap::new(),
-            meters: BTreeMap::new(),
+            usage: BTreeMap::new(),
             has_request_quota: false,
             next_sweep: Instant::ZERO,
         }
@@ -134,9 +134,9 @@ impl QuotaManager {
             Some(AppliedQuota { group: Arc::new(group), limit })
         };
         let client = Arc::new(ClientQuotas {
-            produce: quota(QuotaKey::ProducerByteRate),
-            fetch: quota(QuotaKey::ConsumerByteRate),
-            requests: quota(QuotaKey::RequestPercentage),
+            produce: quota(QuotaType::ProducerByteRate),
+            fetch: quota(QuotaType::ConsumerByteRate),
+            requests: quota(QuotaType::RequestPercentage),
             user: user.to_owned(),
             client_id: client_id.to_owned(),
         });
@@ -165,15 +165,15 @@ impl QuotaManager {
             Request::Fetch(fetch) => {
                 // A larger response would always be throttled.
                 if let Some(quota) = &client.fetch {
-                    let most = i32::try_from(self.windows.max_in_window(quota.limit)).unwrap_or(i32::MAX);
-                    fetch.max_bytes = fetch.max_bytes.min(most.max(1));
+                    let max_bytes = i32::try_from(self.windows.max_in_window(quota.limit)).unwrap_or(i32::MAX);
+                    fetch.max_bytes = fetch.max_bytes.min(max_bytes.max(1));
                 }
             }
             // Requests for authentication and from coordinators are exempt (`sendResponseExemptThrottle`).
             Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::WriteTxnMarkers(_) => return,
             _ => {}
         }
-        self.in_flight.insert(token, InFlightRequest { connection, client, bytes });
+        self.in_flight.insert(token, UnchargedRequest { connection, client, bytes });
     }
 
     /// Adds the thread time of a connection's request, in nanoseconds.
@@ -181,11 +181,11 @@ impl QuotaManager {
         let Some(quota) = self.clients.get(&connection).and_then(|client| client.requests.clone()) else { return };
         // One percent of a second is 10 ms.
         let (windows, percent) = (self.windows, u128::from(nanoseconds) * ONE / 10_000_000);
-        self.meter(QuotaKey::RequestPercentage, &quota).rate.record(windows, now.as_millis(), percent);
+        self.usage_mut(QuotaType::RequestPercentage, &quota).rate.record(windows, now.as_millis(), percent);
     }
 
-    fn meter(&mut self, key: QuotaKey, quota: &AppliedQuota) -> &mut QuotaUsage {
-        self.meters.entry((key, Arc::clone(&quota.group))).or_default()
+    fn usage_mut(&mut self, key: QuotaType, quota: &AppliedQuota) -> &mut QuotaUsage {
+        self.usage.entry((key, Arc::clone(&quota.group))).or_default()
     }
 
     /// Charges the requests that a step has answered, before their responses go out.
@@ -197,10 +197,10 @@ impl QuotaManager {
                 Effect::NoResponse { token } => (*token, None),
                 _ => continue,
             };
-            let Some(InFlightRequest { connection, client, bytes }) = self.in_flight.remove(&token) else { continue };
+            let Some(UnchargedRequest { connection, client, bytes }) = self.in_flight.remove(&token) else { continue };
             // The controller has set it for partitions that are created or deleted.
             let controller_ms = response.as_deref().map_or(0, Response::throttled_ms);
-            let charged = self.charge(now, &client, bytes, response.as_deref_mut());
+            let charged = self.charge_request(now, &client, bytes, response.as_deref_mut());
             let mut throttle_ms = controller_ms;
             if let Some((key, quota, excess_ms)) = charged {
                 throttle_ms = throttle_ms.max(excess_ms);
@@ -219,19 +219,19 @@ impl QuotaManager {
     }
 
     /// Charges a request. Returns the exceeded quota, and its throttle time in milliseconds.
-    fn charge(
+    fn charge_request(
         &mut self,
         now: Instant,
         client: &ClientQuotas,
         bytes: usize,
         response: Option<&mut Response>,
-    ) -> Option<(QuotaKey, AppliedQuota, u64)> {
+    ) -> Option<(QuotaType, AppliedQuota, u64)> {
         let (windows, now_ms) = (self.windows, now.as_millis());
         // Requests without a response (acks=0) are not charged for their time.
         let for_time = client.requests.as_ref().filter(|_| response.is_some()).map(|quota| {
-            let meter = self.meter(QuotaKey::RequestPercentage, quota);
+            let meter = self.usage_mut(QuotaType::RequestPercentage, quota);
             let excess_ms = meter.rate.throttle_time_ms(windows, now_ms, quota.limit).min(windows.size_ms());
-            (QuotaKey::RequestPercentage, quota.clone(), excess_ms)
+            (QuotaType::RequestPercentage, quota.clone(), excess_ms)
         });
         let for_bytes = match response {
             Some(Response::Fetch(reply)) => {
@@ -243,7 +243,7 @@ impl QuotaManager {
                 let mut excess_ms = 0;
                 let mut is_withheld = is_late;
                 if let Some(quota) = &client.fetch {
-                    let rate = &mut self.meter(QuotaKey::ConsumerByteRate, quota).rate;
+                    let rate = &mut self.usage_mut(QuotaType::ConsumerByteRate, quota).rate;
                     let was_used = rate.has_recent_usage(windows, now_ms);
                     rate.record(windows, now_ms, amount);
                     excess_ms = rate.throttle_time_ms(windows, now_ms, quota.limit);
@@ -258,12 +258,12 @@ impl QuotaManager {
                         partition.aborted = partition.aborted.take().map(|_| Vec::new());
                     }
                 }
-                client.fetch.clone().map(|quota| (QuotaKey::ConsumerByteRate, quota, excess_ms))
+                client.fetch.clone().map(|quota| (QuotaType::ConsumerByteRate, quota, excess_ms))
             }
             _ if bytes > 0 => client.produce.as_ref().map(|quota| {
-                let rate = &mut self.meter(QuotaKey::ProducerByteRate, quota).rate;
+                let rate = &mut self.usage_mut(QuotaType::ProducerByteRate, quota).rate;
                 rate.record(windows, now_ms, QuotaLimit::from_integer(bytes as u64).billionths());
-                (QuotaKey::ProducerByteRate, quota.clone(), rate.throttle_time_ms(windows, now_ms, quota.limit))
+                (QuotaType::ProducerByteRate, quota.clone(), rate.throttle_time_ms(windows, now_ms, quota.limit))
             }),
             _ => None,
         };
@@ -275,11 +275,11 @@ impl QuotaManager {
         &mut self,
         now: Instant,
         client: &ClientQuotas,
-        (key, quota): (QuotaKey, &AppliedQuota),
+        (key, quota): (QuotaType, &AppliedQuota),
         throttle_ms: u64,
     ) -> Option<EventKind> {
         let quiet_ms = self.windows.span_ms();
-        let meter = self.meter(key, quota);
+        let meter = self.usage_mut(key, quota);
         let is_new = meter.throttled_until.is_none_or(|until| until.plus_millis(quiet_ms) < now);
         meter.throttled_until = Some(now.plus_millis(throttle_ms));
         is_new.then(|| EventKind::ClientThrottled {
@@ -295,9 +295,9 @@ impl QuotaManager {
         if now < self.next_sweep {
             return;
         }
-        self.next_sweep = now.plus_millis(SWEEP_MS);
+        self.next_sweep = now.plus_millis(SWEEP_INTERVAL_MS);
         let windows = self.windows;
-        self.meters.retain(|_, meter| {
+        self.usage.retain(|_, meter| {
             let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.span_ms()) > now);
             meter.rate.has_recent_usage(windows, now.as_millis()) || is_muted
         });

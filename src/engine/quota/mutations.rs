@@ -3,8 +3,8 @@
 //! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused with
 //! THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from the client for a while.
 
-use crate::quota::image::{QuotaGroup, QuotaImage};
-use crate::quota::limit::{QuotaKey, QuotaLimit};
+use crate::quota::image::{QuotaImage, QuotaSharingKey};
+use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::quota::rate::{QuotaWindows, TokenBucket};
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
@@ -15,11 +15,11 @@ const BUCKETS_MAX: usize = 1_024;
 
 /// The token buckets of clients that create and delete partitions. They are lost with the controller, as in Kafka.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct MutationQuotas {
-    buckets: BTreeMap<QuotaGroup, TokenBucket>,
+pub(crate) struct ControllerMutationQuotas {
+    buckets: BTreeMap<QuotaSharingKey, TokenBucket>,
 }
 
-impl MutationQuotas {
+impl ControllerMutationQuotas {
     /// The number of changes that a client may make now.
     pub fn permits(
         &mut self,
@@ -29,10 +29,10 @@ impl MutationQuotas {
         now: Instant,
     ) -> MutationPermits<'_> {
         let now_ms = now.as_millis();
-        let quota = quotas.for_client(QuotaKey::ControllerMutationRate, user, client_id);
+        let quota = quotas.for_client(QuotaType::ControllerMutationRate, user, client_id);
         if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
             self.buckets.retain(|group, bucket| {
-                let limit = quotas.for_client(QuotaKey::ControllerMutationRate, &group.user, &group.client_id);
+                let limit = quotas.for_client(QuotaType::ControllerMutationRate, &group.user, &group.client_id);
                 limit.is_some_and(|(_, limit)| bucket.throttle_time_ms(windows, now_ms, limit) > 0)
             });
         }

@@ -1,4 +1,4 @@
-//! Measures usage: as a rate over windows (Kafka's `Rate` and `SampledStat`), or with a token bucket (`TokenBucket`).
+//! Measures usage: as a rate over windows (Kafka's `SampledRate` and `SampledStat`), or with a token bucket (`TokenBucket`).
 //! Amounts are in billionths, like limits.
 //!
 //! Invariant: the memory depends only on the number of windows.
@@ -41,24 +41,24 @@ impl QuotaWindows {
 }
 
 #[derive(Debug, Clone)]
-struct Sample {
+struct RateSample {
     start_ms: u64,
     last_ms: u64,
     amount: u128,
 }
 
-/// A rate of usage, measured in samples of one window each (Kafka's `Rate`).
+/// A rate of usage, measured in samples of one window each (Kafka's `SampledRate`).
 #[derive(Debug, Clone, Default)]
-pub struct Rate {
-    samples: VecDeque<Sample>,
+pub struct SampledRate {
+    samples: VecDeque<RateSample>,
 }
 
-impl Rate {
+impl SampledRate {
     /// Adds usage.
     pub fn record(&mut self, windows: QuotaWindows, now_ms: u64, amount: u128) {
-        let is_complete = |sample: &Sample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
+        let is_complete = |sample: &RateSample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
         if self.samples.back().is_none_or(is_complete) {
-            self.samples.push_back(Sample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
+            self.samples.push_back(RateSample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
             // One sample more than windows, because the oldest can overlap with them.
             if self.samples.len() as u64 > windows.count.saturating_add(1) {
                 self.samples.pop_front();
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn a_rate_counts_as_if_all_windows_had_passed() {
-        let (mut rate, limit) = (Rate::default(), QuotaLimit::from_integer(1_000));
+        let (mut rate, limit) = (SampledRate::default(), QuotaLimit::from_integer(1_000));
         rate.record(WINDOWS, 5_000, bytes(10_000));
         assert_eq!(rate.throttle_time_ms(WINDOWS, 5_000, limit), 0);
         assert_eq!(rate.per_second(WINDOWS, 5_000), bytes(1_000));
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn expired_samples_do_not_count() {
-        let (mut rate, limit) = (Rate::default(), QuotaLimit::from_integer(10));
+        let (mut rate, limit) = (SampledRate::default(), QuotaLimit::from_integer(10));
         for second in 0..100 {
             rate.record(WINDOWS, second * 1_000, bytes(20));
         }
@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn no_amount_is_too_large() {
         let (mut rate, mut bucket, limit) =
-            (Rate::default(), TokenBucket::default(), QuotaLimit::from_integer(u64::MAX));
+            (SampledRate::default(), TokenBucket::default(), QuotaLimit::from_integer(u64::MAX));
         let windows = QuotaWindows { count: u64::MAX, seconds: u64::MAX };
         rate.record(windows, u64::MAX, u128::MAX);
         rate.record(windows, u64::MAX, u128::MAX);

@@ -2,7 +2,7 @@
 
 use crate::group::tests::Cluster;
 use crate::observe::EventKind;
-use crate::quota::limit::{QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaLimit, QuotaType};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -27,7 +27,7 @@ impl Cluster {
 
     /// Writes a record with this many bytes. Returns the throttle time in the response, in milliseconds.
     fn produce_bytes(&mut self, bytes: usize, acks: i16) -> Option<i32> {
-        let batch = BatchBuilder::new().value(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
+        let batch = BatchBuilder::new().with_value(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
         let partition = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
         let topic =
             TopicProduceData::default().with_name(m::TopicName(text(TOPIC))).with_partition_data(vec![partition]);
@@ -70,7 +70,7 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     // The usage of ten seconds at once.
     assert_eq!(cluster.produce_bytes(9_000, 1), Some(0));
     assert!(cluster.muted.is_empty());
-    let throttle_ms = cluster.produce_bytes(3_000, 1).expect("an answer");
+    let throttle_ms = cluster.produce_bytes(3_000, 1).expect("a response");
     assert!((2_000..2_300).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(cluster.muted, [u64::try_from(throttle_ms).expect("positive")]);
     let throttled = |cluster: &Cluster| -> Vec<EventKind> {
@@ -78,7 +78,7 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     };
     let events = throttled(&cluster);
     let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &events[..] else { panic!("{events:?}") };
-    let expected = ("ANONYMOUS", "client", QuotaKey::ProducerByteRate, QuotaLimit::from_integer(1_000));
+    let expected = ("ANONYMOUS", "client", QuotaType::ProducerByteRate, QuotaLimit::from_integer(1_000));
     assert_eq!((user.as_str(), client_id.as_str(), *quota, *limit), expected);
     // A producer with acks=0 is muted too, and continued throttling emits no further event.
     assert_eq!(cluster.produce_bytes(1_000, 0), None);
@@ -91,7 +91,7 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
 }
 
 #[test]
-fn a_quota_outlives_the_broker() {
+fn a_quota_survives_a_restart() {
     let mut cluster = Cluster::new();
     cluster.set_quota(("user", None), "producer_byte_rate", Some(1_000.0));
     let mut cluster = cluster.restart();

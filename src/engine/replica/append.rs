@@ -6,9 +6,9 @@
 //! (`log/append/validation/mod.rs`).
 
 use super::verification::{self, VerificationGuard, produce_error_code};
-use super::{ReplicaAccess, ReplicaEnv, ReplicaManager};
+use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
-use crate::log::{AppendError, RecordError};
+use crate::log::{AppendError, InvalidRecordError};
 use crate::observe::EventKind;
 use bytes::Bytes;
 use kafkarium_protocol::batch::{Batch, BatchError};
@@ -17,7 +17,7 @@ use kafkarium_protocol::ids::PartitionId;
 
 /// The number of the zstd codec, which versions of Produce below 7 do not know.
 const ZSTD: i16 = 4;
-const ZSTD_FROM: i16 = 7;
+const ZSTD_MIN_VERSION: i16 = 7;
 
 /// The fields of a Produce request for all its partitions.
 #[derive(Debug, Clone, Copy)]
@@ -48,7 +48,7 @@ pub(crate) struct ProduceError {
     pub code: ErrorCode,
     pub message: Option<String>,
     /// The records at fault, if the log names them.
-    pub record_errors: Vec<RecordError>,
+    pub record_errors: Vec<InvalidRecordError>,
     /// The log start offset, if the response has it; else −1.
     pub log_start: i64,
 }
@@ -213,8 +213,8 @@ impl ReplicaManager {
 
     /// Whether this broker leads and, for acks=all, enough replicas are in sync.
     fn check_leader(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, acks: i16) -> Result<(), ErrorCode> {
-        let replica = self.find_replica(env, id, -1, ReplicaAccess::Leader)?;
-        let leader = replica.as_leader().expect("a leader was asked for");
+        let replica = self.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+        let leader = replica.as_leader().expect("the lookup returns only leaders");
         if acks == -1 && leader.is_under_min_isr(&replica.config) {
             self.emit_not_enough_replicas(cx, id);
             return Err(ErrorCode::NotEnoughReplicas);
@@ -240,7 +240,7 @@ impl ReplicaManager {
 /// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
 fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceError> {
     let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
-    match batch.header.compression() == ZSTD && version < ZSTD_FROM {
+    match batch.header.compression() == ZSTD && version < ZSTD_MIN_VERSION {
         true => Err(ProduceError::from_code(ErrorCode::UnsupportedCompressionType)),
         false => Ok(batch),
     }

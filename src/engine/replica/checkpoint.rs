@@ -6,15 +6,15 @@
 //! the higher one.
 
 use super::ReplicaManager;
-use super::timers::{ReplicaTimer, ReplicaTimers};
-use crate::io::{Ctx, DIR_META_PREFIX, LogRead, StorageOp, dir_meta_key};
+use super::timers::{ReplicaTimer, ReplicaTimerQueue};
+use crate::io::{Ctx, DIR_META_PREFIX, LogReader, StorageOp, dir_meta_key};
 use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::{LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The prefix of the values in the store; the number of the group follows.
-const PREFIX: &str = "replica/high-watermarks/";
+const KEY_PREFIX: &str = "replica/high-watermarks/";
 /// The single value of earlier versions.
 const LEGACY_KEY: &str = "replica/high-watermarks";
 /// How many logs, by their ids, share a value.
@@ -37,14 +37,14 @@ pub(crate) struct HighWatermarkCheckpoint {
 
 impl HighWatermarkCheckpoint {
     /// Reads a store's checkpoint.
-    pub fn recover(read: &dyn LogRead) -> HighWatermarkCheckpoint {
+    pub fn recover(read: &dyn LogReader) -> HighWatermarkCheckpoint {
         let mut checkpoint = HighWatermarkCheckpoint::default();
         if let Some(former) = read.meta(LEGACY_KEY) {
             checkpoint.written.extend(decode_entries(former));
             checkpoint.groups = checkpoint.written.keys().map(|log| log.0 / LOGS_PER_GROUP).collect();
         }
-        let others = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(PREFIX));
-        for key in read.meta_keys(PREFIX).into_iter().chain(others) {
+        let others = read.meta_keys(DIR_META_PREFIX).into_iter().filter(|key| key.contains(KEY_PREFIX));
+        for key in read.meta_keys(KEY_PREFIX).into_iter().chain(others) {
             checkpoint.written.extend(read.meta(&key).into_iter().flat_map(decode_entries));
         }
         checkpoint
@@ -62,7 +62,7 @@ impl HighWatermarkCheckpoint {
     }
 
     /// A high watermark has moved.
-    pub fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimers, id: PartitionId) {
+    pub fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimerQueue, id: PartitionId) {
         self.changed.insert(id);
         if self.due.is_none() {
             let at = now.plus_millis(INTERVAL_MS);
@@ -99,7 +99,7 @@ impl HighWatermarkCheckpoint {
     fn write(&mut self, cx: &mut Ctx) {
         for group in std::mem::take(&mut self.groups) {
             let logs = LogId(group * LOGS_PER_GROUP)..LogId((group + 1) * LOGS_PER_GROUP);
-            let key = dir_meta_key(logs.start.dir(), &format!("{PREFIX}{group}"));
+            let key = dir_meta_key(logs.start.dir(), &format!("{KEY_PREFIX}{group}"));
             let mut value = BytesMut::new();
             for (log, high_watermark) in self.written.range(logs) {
                 value.put_u64(log.0);
@@ -119,7 +119,7 @@ fn decode_entries(mut value: Bytes) -> impl Iterator<Item = (LogId, i64)> {
 
 impl ReplicaManager {
     /// Converts the checkpoint of an earlier version.
-    pub(super) fn convert_checkpoint(&mut self, cx: &mut Ctx) {
+    pub(super) fn migrate_legacy_checkpoint(&mut self, cx: &mut Ctx) {
         if cx.log().meta(LEGACY_KEY).is_some() {
             self.checkpoint.write(cx);
             cx.write(StorageOp::DeleteMeta { key: LEGACY_KEY.to_owned() });
@@ -158,11 +158,11 @@ impl ReplicaManager {
 mod tests {
     use super::*;
     use crate::io::LogStore;
-    use crate::testing::{Harness, MemoryStore};
+    use crate::testing::{MemoryStore, StepHarness};
 
-    fn put(key: &str, decode_entries: &[(u64, i64)]) -> StorageOp {
+    fn put_checkpoint_op(key: &str, entries: &[(u64, i64)]) -> StorageOp {
         let mut value = BytesMut::new();
-        for (log, high_watermark) in decode_entries {
+        for (log, high_watermark) in entries {
             value.put_u64(*log);
             value.put_i64(*high_watermark);
         }
@@ -171,23 +171,23 @@ mod tests {
 
     #[test]
     fn a_legacy_checkpoint_is_read_and_split_into_groups() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         harness.store = MemoryStore::new();
-        harness.store.write(put(LEGACY_KEY, &[(3, 7), (200, 9)]));
+        harness.store.write(put_checkpoint_op(LEGACY_KEY, &[(3, 7), (200, 9)]));
         let mut replicas = ReplicaManager {
             checkpoint: HighWatermarkCheckpoint::recover(&harness.store),
             ..ReplicaManager::default()
         };
         assert_eq!([3, 200, 4].map(|log| replicas.checkpoint.get(LogId(log))), [Some(7), Some(9), None]);
-        harness.step(|cx| replicas.convert_checkpoint(cx));
+        harness.step(|cx| replicas.migrate_legacy_checkpoint(cx));
         assert_eq!(harness.store.meta(LEGACY_KEY), None);
-        assert_eq!(harness.store.meta_keys(PREFIX).len(), 2);
+        assert_eq!(harness.store.meta_keys(KEY_PREFIX).len(), 2);
         assert_eq!(HighWatermarkCheckpoint::recover(&harness.store).written, replicas.checkpoint.written);
     }
 
     #[test]
     fn only_groups_in_which_something_has_changed_are_written() {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let mut checkpoint = HighWatermarkCheckpoint::default();
         (0..1_000).for_each(|log| checkpoint.set(LogId(log), 1));
         harness.step(|cx| checkpoint.write(cx));
@@ -199,6 +199,6 @@ mod tests {
         assert_eq!(harness.store.ops().len(), before + 1);
         (0..1_000).for_each(|log| checkpoint.remove(LogId(log)));
         harness.step(|cx| checkpoint.write(cx));
-        assert!(harness.store.meta_keys(PREFIX).is_empty(), "nothing is left of logs that are gone");
+        assert!(harness.store.meta_keys(KEY_PREFIX).is_empty(), "nothing is left of logs that are gone");
     }
 }

@@ -14,12 +14,12 @@ use std::collections::BTreeSet;
 
 /// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's time.
 const PAUSE_MS: u64 = 3;
-/// The pause while the store has no room for more.
+/// The pause while the store is full.
 const STORE_FULL_PAUSE_MS: u64 = 100;
 
 /// The cleaner of a broker.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Cleaner {
+pub(super) struct LogCleaner {
     in_progress: Option<(PartitionId, CleaningPass)>,
     /// Logs that could not be read.
     unreadable: BTreeSet<PartitionId>,
@@ -54,7 +54,7 @@ impl ReplicaManager {
             return true;
         };
         let config = std::sync::Arc::clone(&replica.config);
-        match replica.log.clean(cx, &mut cleaning, &config) {
+        match replica.log.clean_slice(cx, &mut cleaning, &config) {
             Ok(CleaningProgress::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),
             Ok(CleaningProgress::Done(_)) => {}
             Ok(CleaningProgress::Aborted) => return false,

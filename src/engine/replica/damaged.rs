@@ -1,7 +1,7 @@
-//! Replicas that have lost records: those that the store noted when it was opened, and batches that turn out to be
+//! Replicas that have lost records: those that the store recorded when it was opened, and batches that turn out to be
 //! damaged when they are read.
 //!
-//! Invariants: a loss is noted in the store before anything else, and the note stays until the replica is in sync
+//! Invariants: a loss is recorded in the store before anything else, and its marker stays until the replica is in sync
 //! again, or leads because no other replica is left. A damaged replica truncates nothing before the metadata shows that
 //! it is out of ISR and ELR. A new leader epoch invalidates its former positions. A damaged replica that does not lead
 //! answers no client.
@@ -14,8 +14,8 @@ use crate::config::TopicConfig;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::PartitionState;
-use crate::data_loss::{self, LogLoss, StoreLosses};
-use crate::io::{Ctx, LogInfo, ReadError};
+use crate::data_loss::{self, LostLogRange, StoreDataLoss};
+use crate::io::{Ctx, LogReadError, StoreLogSummary};
 use crate::log::{PartitionLog, damaged};
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, TruncationReason};
@@ -30,7 +30,7 @@ const DAMAGED_RANGES_MAX: usize = 10_000;
 /// A replica that lacks records.
 #[derive(Debug, Clone)]
 struct DamagedReplica {
-    loss: LogLoss,
+    loss: LostLogRange,
     /// The unreadable parts that are still in the log.
     ranges: Vec<Range<i64>>,
     /// The metadata shows it too: from then on, a replica in the ISR is complete.
@@ -40,24 +40,25 @@ struct DamagedReplica {
 }
 
 impl DamagedReplica {
-    fn new(loss: LogLoss) -> DamagedReplica {
+    fn new(loss: LostLogRange) -> DamagedReplica {
         DamagedReplica { loss, ranges: Vec::new(), is_in_metadata: false, is_truncated: false }
     }
 }
 
 /// The losses of the replicas on this broker.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DamageTracker {
+pub(crate) struct DamagedReplicaTracker {
     replicas: BTreeMap<PartitionId, DamagedReplica>,
     /// Why nothing in the store could be read.
-    everything: Option<String>,
+    store_loss_reason: Option<String>,
     has_new_damage: bool,
 }
 
-impl DamageTracker {
+impl DamagedReplicaTracker {
     /// The losses that the store has recorded.
-    pub fn from_losses(cx: &mut Ctx, losses: StoreLosses) -> DamageTracker {
-        let mut damages = DamageTracker { everything: losses.everything, ..DamageTracker::default() };
+    pub fn from_losses(cx: &mut Ctx, losses: StoreDataLoss) -> DamagedReplicaTracker {
+        let mut damages =
+            DamagedReplicaTracker { store_loss_reason: losses.everything, ..DamagedReplicaTracker::default() };
         for (id, loss) in losses.partitions.into_iter().filter(|(id, _)| *id != PartitionId::METADATA) {
             if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
                 cx.write(data_loss::clear_partition_loss(id));
@@ -68,16 +69,16 @@ impl DamageTracker {
         damages
     }
 
-    /// Recovers a log. Notes and removes what cannot be read.
+    /// Recovers a log. Records and removes what cannot be read.
     ///
     /// # Errors
     /// If the disk fails.
     pub fn recover_log(
         &mut self,
         cx: &mut Ctx,
-        info: &LogInfo,
+        info: &StoreLogSummary,
         config: &TopicConfig,
-    ) -> Result<PartitionLog, ReadError> {
+    ) -> Result<PartitionLog, LogReadError> {
         let mut tries = 0;
         loop {
             let error = match PartitionLog::recover(info, cx.log(), config) {
@@ -94,20 +95,22 @@ impl DamageTracker {
 
     /// Records that a range of a log cannot be read.
     fn record_damage(&mut self, cx: &mut Ctx, id: PartitionId, range: &Range<i64>, reason: &str) {
-        let loss = LogLoss { from: range.start, until: Some(range.end), is_certain: true, reason: reason.to_owned() };
+        let loss =
+            LostLogRange { from: range.start, until: Some(range.end), is_certain: true, reason: reason.to_owned() };
         emit_log_damaged(cx, id, &loss);
         let damaged = self.replicas.entry(id).or_insert_with(|| DamagedReplica::new(loss.clone()));
         damaged.loss.from = damaged.loss.from.min(loss.from);
         damaged.loss.until = damaged.loss.until.zip(loss.until).map(|(known, found)| known.max(found));
         damaged.loss.is_certain = true;
-        let losses = StoreLosses { partitions: BTreeMap::from([(id, damaged.loss.clone())]), ..StoreLosses::default() };
+        let losses =
+            StoreDataLoss { partitions: BTreeMap::from([(id, damaged.loss.clone())]), ..StoreDataLoss::default() };
         losses.to_ops().into_iter().for_each(|op| cx.write(op));
     }
 
     /// All losses, for a registration.
     pub fn all(&self) -> DamagedReplicas {
         let partitions = self.replicas.iter().map(|(id, damaged)| (*id, damaged.loss.from));
-        DamagedReplicas { partitions: partitions.collect(), everything: self.everything.is_some() }
+        DamagedReplicas { partitions: partitions.collect(), everything: self.store_loss_reason.is_some() }
     }
 
     /// The losses that the metadata does not have, for a heartbeat.
@@ -127,8 +130,8 @@ impl DamageTracker {
     }
 }
 
-fn emit_log_damaged(cx: &mut Ctx, partition: PartitionId, loss: &LogLoss) {
-    let LogLoss { from, until, is_certain, reason } = loss.clone();
+fn emit_log_damaged(cx: &mut Ctx, partition: PartitionId, loss: &LostLogRange) {
+    let LostLogRange { from, until, is_certain, reason } = loss.clone();
     cx.emit(EventKind::LogDamaged { partition, from, until, is_certain, reason });
 }
 
@@ -156,7 +159,7 @@ impl ReplicaManager {
         }
     }
 
-    /// If nothing in the store could be read, every replica of this broker is damaged: notes each one separately.
+    /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
     pub(super) fn mark_all_damaged(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
@@ -164,11 +167,11 @@ impl ReplicaManager {
         for id in needless {
             self.clear_damage(cx, id);
         }
-        let Some(reason) = self.damages.everything.take() else { return };
-        let mut losses = StoreLosses::default();
+        let Some(reason) = self.damages.store_loss_reason.take() else { return };
+        let mut losses = StoreDataLoss::default();
         for (id, _, _) in env.image.partitions().filter(|(_, _, state)| state.is_damaged(env.broker)) {
             self.damages.replicas.entry(id).or_insert_with(|| {
-                let loss = LogLoss { from: 0, until: None, is_certain: true, reason: reason.clone() };
+                let loss = LostLogRange { from: 0, until: None, is_certain: true, reason: reason.clone() };
                 emit_log_damaged(cx, id, &loss);
                 losses.partitions.insert(id, loss.clone());
                 DamagedReplica::new(loss)
@@ -205,11 +208,11 @@ impl ReplicaManager {
         for range in &damaged.ranges {
             replica.log.remove_damaged_range(cx, range);
         }
-        let LogLoss { from, until, is_certain, .. } = damaged.loss;
+        let LostLogRange { from, until, is_certain, .. } = damaged.loss;
         cx.emit(EventKind::LeadsWithLoss { partition: id, from, until, is_certain });
         self.clear_damage(cx, id);
         self.record_write(cx, id);
-        self.touch_readers(id);
+        self.notify_readers(id);
     }
 
     /// Another replica leads, and this one is in neither ISR nor ELR: everything from the damage on is fetched again.
@@ -230,7 +233,7 @@ impl ReplicaManager {
     }
 
     /// Logs whose partitions the metadata does not know.
-    pub(crate) fn logs_unknown_to(&self, image: &MetadataImage) -> Vec<OrphanLog> {
+    pub(crate) fn orphan_logs(&self, image: &MetadataImage) -> Vec<OrphanLog> {
         // Logs of removed partitions that are about to be deleted do not count.
         let unknown =
             self.partitions.iter().filter(|(id, _)| image.partition(**id).is_none() && !self.backlog.contains(**id));

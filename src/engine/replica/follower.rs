@@ -16,7 +16,7 @@
 //! follower sends a second request, which completes the first: new partitions and new leaders need not wait for
 //! `replica.fetch.wait.max.ms`.
 
-use super::partition::Role;
+use super::partition::ReplicaRoleState;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
@@ -33,7 +33,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A position as the leader's session has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct SentPosition {
+struct SentFetchPosition {
     leader_epoch: i32,
     offset: i64,
     /// The first request of the session that the position holds for.
@@ -53,7 +53,7 @@ pub(crate) struct ReplicaFetcher {
     /// Those whose position has to be sent.
     to_send: BTreeSet<PartitionId>,
     /// The partitions that are active in the leader's session, with the position that was sent.
-    sent: BTreeMap<PartitionId, SentPosition>,
+    sent: BTreeMap<PartitionId, SentFetchPosition>,
     /// Those that are no longer fetched, and that the leader's session may still have.
     to_forget: BTreeSet<PartitionId>,
     /// Those whose records are not persisted yet.
@@ -182,14 +182,14 @@ impl ReplicaManager {
                 max_bytes: env.config.replica_fetch_max_bytes,
             });
         }
-        let has_something = !partitions.is_empty() || (!fetcher.sent.is_empty() && fetcher.in_flight.is_empty());
-        if !fetcher.unpersisted.is_empty() || !has_something {
+        let has_changes = !partitions.is_empty() || (!fetcher.sent.is_empty() && fetcher.in_flight.is_empty());
+        if !fetcher.unpersisted.is_empty() || !has_changes {
             fetcher.to_send.extend(partitions.iter().map(|partition| partition.partition));
             return false;
         }
         for partition in &partitions {
             let (leader_epoch, offset) = (partition.current_leader_epoch, partition.fetch_offset);
-            let position = SentPosition { leader_epoch, offset, since: fetcher.session_epoch };
+            let position = SentFetchPosition { leader_epoch, offset, since: fetcher.session_epoch };
             fetcher.sent.insert(partition.partition, position);
         }
         let request = ReplicaFetchRequest {
@@ -242,7 +242,7 @@ impl ReplicaManager {
         }
     }
 
-    /// The leader's answer for one partition.
+    /// Handles the leader's response for one partition.
     fn on_partition_fetched(
         &mut self,
         cx: &mut Ctx,
@@ -252,10 +252,10 @@ impl ReplicaManager {
         response: ReplicaFetchResult,
     ) {
         let id = response.partition;
-        let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
+        let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         let Some(position) = fetcher.sent.get(&id).copied() else { return };
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let matches_request = matches!(replica.role, Role::Follower)
+        let matches_request = matches!(replica.role, ReplicaRoleState::Follower)
             && replica.leader == Some(leader)
             && position.since <= request_epoch
             && replica.leader_epoch == position.leader_epoch
@@ -273,7 +273,7 @@ impl ReplicaManager {
                 Some(diverging) => self.truncate_to_divergence(cx, env, leader, id, diverging),
                 None => self.append_fetched(cx, env, leader, response),
             },
-            ErrorCode::OffsetOutOfRange => self.on_out_of_range(cx, env, leader, &response),
+            ErrorCode::OffsetOutOfRange => self.on_offset_out_of_range(cx, env, leader, &response),
             // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the other one will.
             _ => self.delay_partition(cx, env, leader, id),
         }
@@ -285,7 +285,7 @@ impl ReplicaManager {
     /// Sends a partition's position with the next fetch, unless it pauses.
     fn queue_position(&mut self, leader: BrokerId, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
-        let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
+        let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.contains(&id) {
             return;
         }
@@ -350,13 +350,13 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("checked");
         let start = leader_start.min(replica.high_watermark);
         if start > replica.log.start_offset() {
-            replica.log.trim(cx, start);
+            replica.log.advance_start_offset(cx, start);
             is_changed = true;
             self.record_write(cx, id);
             self.report_log_start(id);
         }
         if is_changed {
-            self.touch_readers(id);
+            self.notify_readers(id);
         }
     }
 
@@ -392,7 +392,13 @@ impl ReplicaManager {
 
     /// The position is not within the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`): beyond its end,
     /// truncates the log; before its start, restarts the log there.
-    fn on_out_of_range(&mut self, cx: &mut Ctx, env: &ReplicaEnv, leader: BrokerId, response: &ReplicaFetchResult) {
+    fn on_offset_out_of_range(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        leader: BrokerId,
+        response: &ReplicaFetchResult,
+    ) {
         let id = response.partition;
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
@@ -430,11 +436,11 @@ impl ReplicaManager {
         if replica.high_watermark < replica.log.start_offset() {
             replica.high_watermark = replica.log.start_offset();
         }
-        self.touch_readers(id);
+        self.notify_readers(id);
     }
 
     fn delay_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
-        let fetcher = self.fetchers.get_mut(&leader).expect("the one that asked");
+        let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();
             let at = cx.now.plus_millis(backoff_ms(*errors, env.config.replica_fetch_backoff_ms));

@@ -5,7 +5,7 @@
 //! proposal stays until the controller's response or newer metadata replaces it, because a lost response may have been
 //! a success.
 
-use super::partition::Role;
+use super::partition::ReplicaRoleState;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
@@ -26,13 +26,13 @@ pub(crate) struct AlterPartitionManager {
     /// Partitions in the pending request, with the partition epoch that was sent: a response applies only to that
     /// state.
     sent: BTreeMap<PartitionId, i32>,
-    in_flight: InFlightRequest,
+    in_flight: InFlightAlterPartition,
     is_backing_off: bool,
 }
 
 /// The pending request.
 #[derive(Debug, Clone, Default, PartialEq)]
-enum InFlightRequest {
+enum InFlightAlterPartition {
     #[default]
     None,
     /// To another broker, by its correlation id.
@@ -51,18 +51,18 @@ impl AlterPartitionManager {
 
     /// Another controller decides: it gets all changes again.
     pub fn on_controller_changed(&mut self) {
-        self.in_flight = InFlightRequest::None;
+        self.in_flight = InFlightAlterPartition::None;
         self.queue.extend(std::mem::take(&mut self.sent).into_keys());
         self.is_backing_off = false;
     }
 }
 
 impl ReplicaManager {
-    /// The request for this broker's own controller, once. Its answer goes to [`ReplicaManager::on_local_alter_partition`].
+    /// The request for this broker's own controller, once. Its response goes to [`ReplicaManager::on_local_alter_partition`].
     pub fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
         match std::mem::take(&mut self.isr_changes.in_flight) {
-            InFlightRequest::Local(request) => {
-                self.isr_changes.in_flight = InFlightRequest::LocalTaken;
+            InFlightAlterPartition::Local(request) => {
+                self.isr_changes.in_flight = InFlightAlterPartition::LocalTaken;
                 Some(request)
             }
             other => {
@@ -81,7 +81,7 @@ impl ReplicaManager {
         response: Option<PeerResponse>,
     ) {
         self.begin_step(cx, env);
-        if self.isr_changes.in_flight == InFlightRequest::LocalTaken {
+        if self.isr_changes.in_flight == InFlightAlterPartition::LocalTaken {
             self.handle_isr_response(cx, env, response);
         }
         self.finish_step(cx, rpc, env);
@@ -90,14 +90,14 @@ impl ReplicaManager {
     /// The response of the controller on another broker, or its failure.
     pub fn on_alter_partition_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, result: RpcResult) {
         self.begin_step(cx, env);
-        if self.isr_changes.in_flight == InFlightRequest::Remote(result.request.id) {
+        if self.isr_changes.in_flight == InFlightAlterPartition::Remote(result.request.id) {
             self.handle_isr_response(cx, env, result.outcome.ok());
         }
         self.finish_step(cx, rpc, env);
     }
 
     fn handle_isr_response(&mut self, cx: &mut Ctx, env: &ReplicaEnv, response: Option<PeerResponse>) {
-        self.isr_changes.in_flight = InFlightRequest::None;
+        self.isr_changes.in_flight = InFlightAlterPartition::None;
         let mut unhandled = std::mem::take(&mut self.isr_changes.sent);
         if let Some(PeerResponse::AlterPartition(AlterPartitionResponse { error: ErrorCode::None, partitions })) =
             response
@@ -121,14 +121,14 @@ impl ReplicaManager {
         if replica.partition_epoch != sent_epoch {
             return;
         }
-        let is_this_term = replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
+        let is_current_epoch = replica.leader_epoch == response.leader_epoch && response.partition_epoch >= sent_epoch;
         let Some(leader) = replica.as_leader_mut() else { return };
         match response.error {
-            ErrorCode::None if is_this_term => {
+            ErrorCode::None if is_current_epoch => {
                 self.apply_isr(cx, env, id, response.partition_epoch, &response.isr);
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
-                leader.pending = None;
+                leader.pending_isr = None;
                 self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaTimer::Isr(id));
                 self.raise_high_watermark(cx, env, id);
             }
@@ -152,11 +152,11 @@ impl ReplicaManager {
         isr: &[BrokerId],
     ) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let Role::Leader(leader) = &mut replica.role else { return };
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         assert!(partition_epoch >= replica.partition_epoch, "partition epochs do not go backwards");
         replica.partition_epoch = partition_epoch;
         leader.isr = isr.to_vec();
-        leader.pending = None;
+        leader.pending_isr = None;
         if cx.has_mutant(Mutant::ProgressWiped) {
             let replicas: Vec<BrokerId> = std::mem::take(&mut leader.followers).into_keys().collect();
             leader.set_replicas(env.broker, &replicas, cx.now);
@@ -172,7 +172,7 @@ impl ReplicaManager {
     pub(super) fn check_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         self.maybe_expand_isr(cx, env, id);
         self.maybe_shrink_isr(cx, env, id);
-        self.arm_lag_check(cx, env, id);
+        self.schedule_lag_check(cx, env, id);
     }
 
     /// Proposes replicas that have caught up (`Partition.maybeExpandIsr`). While the proposal waits to be sent, others
@@ -180,18 +180,18 @@ impl ReplicaManager {
     pub(super) fn maybe_expand_isr(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
-        let Role::Leader(leader) = &mut replica.role else { return };
-        let may_propose = leader.pending.as_ref().is_none_or(|pending| pending.is_expansion && !pending.is_sent);
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+        let may_propose = leader.pending_isr.as_ref().is_none_or(|pending| pending.is_expansion && !pending.is_sent);
         if !may_propose || leader.isr.len() > leader.followers.len() {
             return;
         }
-        let rule = Self::isr_context(env, &replica.config, cx.now);
-        let joiners = leader.replicas_to_add(replica.high_watermark, end, &rule);
-        if joiners.is_empty() {
+        let context = Self::isr_context(env, &replica.config, cx.now);
+        let joining = leader.replicas_to_add(replica.high_watermark, end, &context);
+        if joining.is_empty() {
             return;
         }
-        let isr = leader.isr.iter().copied().chain(joiners).collect();
-        leader.propose(isr, !cx.has_mutant(Mutant::JoinNotWaitedFor));
+        let isr = leader.isr.iter().copied().chain(joining).collect();
+        leader.propose_isr(isr, !cx.has_mutant(Mutant::JoinNotWaitedFor));
         self.isr_changes.queue.insert(id);
     }
 
@@ -199,20 +199,20 @@ impl ReplicaManager {
     pub(super) fn maybe_shrink_isr(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
-        let Role::Leader(leader) = &mut replica.role else { return };
-        if leader.pending.is_some() {
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+        if leader.pending_isr.is_some() {
             return;
         }
-        let rule = Self::isr_context(env, &replica.config, cx.now);
-        let laggards = leader.out_of_sync_replicas(end, &rule);
-        if laggards.is_empty() {
+        let context = Self::isr_context(env, &replica.config, cx.now);
+        let lagging = leader.out_of_sync_replicas(end, &context);
+        if lagging.is_empty() {
             return;
         }
-        let isr = leader.isr.iter().copied().filter(|broker| !laggards.contains(broker)).collect();
+        let isr = leader.isr.iter().copied().filter(|broker| !lagging.contains(broker)).collect();
         if cx.has_mutant(Mutant::ShrinkBeforeController) {
             leader.isr.clone_from(&isr);
         }
-        leader.propose(isr, false);
+        leader.propose_isr(isr, false);
         self.isr_changes.queue.insert(id);
     }
 
@@ -227,7 +227,7 @@ impl ReplicaManager {
         self.maybe_shrink_isr(cx, env, id);
         // A replica outside the ISR that was waited for may have fallen behind.
         self.raise_high_watermark(cx, env, id);
-        self.arm_lag_check(cx, env, id);
+        self.schedule_lag_check(cx, env, id);
     }
 
     fn back_off_isr(&mut self, cx: &Ctx, env: &ReplicaEnv) {
@@ -240,7 +240,7 @@ impl ReplicaManager {
     /// Sends a portion of the waiting proposals, if no request is pending.
     pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         let changes = &self.isr_changes;
-        if changes.queue.is_empty() || changes.in_flight != InFlightRequest::None || changes.is_backing_off {
+        if changes.queue.is_empty() || changes.in_flight != InFlightAlterPartition::None || changes.is_backing_off {
             return;
         }
         let (Some(controller), Some(broker_epoch)) = (env.controller, env.broker_epoch) else { return };
@@ -248,7 +248,7 @@ impl ReplicaManager {
         while items.len() < env.config.partitions_per_step
             && let Some(id) = self.isr_changes.queue.pop_first()
         {
-            if let Some(item) = self.build_isr_item(env, id, broker_epoch) {
+            if let Some(item) = self.build_isr_proposal(env, id, broker_epoch) {
                 self.isr_changes.sent.insert(id, item.partition_epoch);
                 items.push(item);
             }
@@ -258,19 +258,30 @@ impl ReplicaManager {
         }
         let request = AlterPartitionRequest { broker: env.broker, broker_epoch, partitions: items };
         self.isr_changes.in_flight = if controller == env.broker {
-            InFlightRequest::Local(request)
+            InFlightAlterPartition::Local(request)
         } else {
             let (purpose, timeout_ms) = (RpcPurpose::AlterPartition, env.config.peer_request_timeout_ms);
-            InFlightRequest::Remote(rpc.send(cx, controller, purpose, PeerRequest::AlterPartition(request), timeout_ms))
+            InFlightAlterPartition::Remote(rpc.send(
+                cx,
+                controller,
+                purpose,
+                PeerRequest::AlterPartition(request),
+                timeout_ms,
+            ))
         };
     }
 
     /// A proposal, which counts as sent from now on: each member with the broker epoch it had fetched under when it was proposed, −1 if it had
     /// not fetched yet (KIP-903).
-    fn build_isr_item(&mut self, env: &ReplicaEnv, id: PartitionId, broker_epoch: i64) -> Option<AlterPartitionItem> {
+    fn build_isr_proposal(
+        &mut self,
+        env: &ReplicaEnv,
+        id: PartitionId,
+        broker_epoch: i64,
+    ) -> Option<AlterPartitionItem> {
         let replica = self.partitions.get_mut(&id)?;
         let (leader_epoch, partition_epoch) = (replica.leader_epoch, replica.partition_epoch);
-        let pending = replica.as_leader_mut()?.pending.as_mut()?;
+        let pending = replica.as_leader_mut()?.pending_isr.as_mut()?;
         pending.is_sent = true;
         let with_epoch = |&(member, proposed_under): &(BrokerId, Option<i64>)| {
             (member, if member == env.broker { broker_epoch } else { proposed_under.unwrap_or(-1) })

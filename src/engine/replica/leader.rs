@@ -77,7 +77,7 @@ impl FollowerProgress {
 
 /// A change of the ISR that the controller has not decided yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PendingIsr {
+pub(crate) struct PendingIsrChange {
     /// The requested ISR, each member with the broker epoch of its fetches when it was proposed (KIP-903,
     /// `Partition.prepareIsrExpand`): a position from before a restart does not count after it.
     pub isr: Vec<(BrokerId, Option<i64>)>,
@@ -89,22 +89,22 @@ pub(crate) struct PendingIsr {
 
 /// One partition of a parked request, waiting for an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct OffsetWait {
+pub(crate) struct OffsetWaiter {
     pub offset: i64,
     /// The request.
     pub parked: u64,
-    /// The partition's place in the request.
+    /// The partition's index in the request.
     pub index: usize,
 }
 
 /// A leader's state.
 #[derive(Debug, Clone)]
-pub(crate) struct LeaderState {
+pub(crate) struct PartitionLeaderState {
     pub epoch_start: i64,
     /// The ISR as the controller has decided it.
     pub isr: Vec<BrokerId>,
-    /// What the controller was asked for.
-    pub pending: Option<PendingIsr>,
+    /// The ISR change that was requested from the controller.
+    pub pending_isr: Option<PendingIsrChange>,
     /// All other replicas.
     pub followers: BTreeMap<BrokerId, FollowerProgress>,
     /// Since when the high watermark has not risen although there are records beyond it.
@@ -114,21 +114,27 @@ pub(crate) struct LeaderState {
     /// It was reported that too few replicas are in sync for writes.
     pub reported_under_min_isr: bool,
     /// Produce requests that wait for the high watermark to reach an offset.
-    pub waits_replicated: BTreeSet<OffsetWait>,
+    pub waits_replicated: BTreeSet<OffsetWaiter>,
     /// Produce requests that wait for the log to be persisted up to an offset.
-    pub waits_persisted: BTreeSet<OffsetWait>,
+    pub waits_persisted: BTreeSet<OffsetWaiter>,
     /// DeleteRecords requests that wait for every in-sync log to start at an offset.
-    pub waits_deleted: BTreeSet<OffsetWait>,
+    pub waits_deleted: BTreeSet<OffsetWaiter>,
 }
 
-impl LeaderState {
+impl PartitionLeaderState {
     /// A leader at the start of its epoch: it knows nothing of its followers, and the in-sync ones have the lag time to
     /// fetch.
-    pub fn new(epoch_start: i64, me: BrokerId, replicas: &[BrokerId], isr: &[BrokerId], now: Instant) -> LeaderState {
-        let mut leader = LeaderState {
+    pub fn new(
+        epoch_start: i64,
+        me: BrokerId,
+        replicas: &[BrokerId],
+        isr: &[BrokerId],
+        now: Instant,
+    ) -> PartitionLeaderState {
+        let mut leader = PartitionLeaderState {
             epoch_start,
             isr: isr.to_vec(),
-            pending: None,
+            pending_isr: None,
             followers: BTreeMap::new(),
             stalled_since: None,
             lag_check_at: None,
@@ -157,21 +163,21 @@ impl LeaderState {
     pub fn is_in_maximal_isr(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker)
             || self
-                .pending
+                .pending_isr
                 .as_ref()
                 .is_some_and(|p| p.is_expansion && p.isr.iter().any(|(member, _)| *member == broker))
     }
 
     /// Records the ISR to request from the controller.
-    pub fn propose(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
+    pub fn propose_isr(&mut self, isr: Vec<BrokerId>, is_expansion: bool) {
         let epoch_of = |member| self.followers.get(&member).and_then(|progress| progress.broker_epoch);
         let isr = isr.into_iter().map(|member| (member, epoch_of(member))).collect();
-        self.pending = Some(PendingIsr { isr, is_expansion, is_sent: false });
+        self.pending_isr = Some(PendingIsrChange { isr, is_expansion, is_sent: false });
     }
 
     /// The committed ISR and those that are about to join (`PartitionState.maximalIsr`).
     pub fn maximal_isr(&self) -> Vec<BrokerId> {
-        match &self.pending {
+        match &self.pending_isr {
             Some(pending) if pending.is_expansion => pending.isr.iter().map(|(member, _)| *member).collect(),
             _ => self.isr.clone(),
         }
@@ -191,17 +197,17 @@ impl LeaderState {
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
     /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
     /// with a busy leader.
-    pub fn high_watermark(&self, own_end: i64, log_end: i64, rule: &IsrContext) -> Option<i64> {
-        if self.is_under_min_isr(rule.config) && rule.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
+    pub fn high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
+        if self.is_under_min_isr(context.config) && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
             return None;
         }
         let mut lowest = own_end;
         for (broker, progress) in &self.followers {
             let is_waited_for = self.is_in_maximal_isr(*broker)
-                || (rule.mutant != Some(Mutant::JoinNotWaitedFor)
+                || (context.mutant != Some(Mutant::JoinNotWaitedFor)
                     && progress.offset.is_some()
-                    && progress.is_caught_up(log_end, rule.now, rule.lag_time_max_ms)
-                    && rule.is_eligible(*broker, progress));
+                    && progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
+                    && context.is_eligible(*broker, progress));
             if is_waited_for {
                 lowest = lowest.min(progress.offset?);
             }
@@ -212,29 +218,30 @@ impl LeaderState {
     /// Followers that have caught up and may join the ISR (KIP-841, KIP-903): at the high watermark at least, in this
     /// epoch, and not so far behind that they would have to leave again at once (as they could while the high watermark
     /// does not rise).
-    pub fn replicas_to_add(&self, high_watermark: i64, log_end: i64, rule: &IsrContext) -> Vec<BrokerId> {
-        let ignores_start = rule.mutant == Some(Mutant::JoinBelowEpochStart);
+    pub fn replicas_to_add(&self, high_watermark: i64, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
+        let ignores_start = context.mutant == Some(Mutant::JoinBelowEpochStart);
         let has_caught_up = |offset: i64| offset >= high_watermark && (offset >= self.epoch_start || ignores_start);
         // Both bugs come from a rule without the clause on the lag.
-        let ignores_lag = matches!(rule.mutant, Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr));
+        let ignores_lag =
+            matches!(context.mutant, Some(Mutant::JoinBelowEpochStart | Mutant::StaleBrokerEpochJoinsIsr));
         self.followers
             .iter()
             .filter(|(broker, progress)| {
                 !self.isr.contains(broker)
                     && progress.offset.is_some_and(has_caught_up)
-                    && (ignores_lag || progress.is_caught_up(log_end, rule.now, rule.lag_time_max_ms))
-                    && rule.is_eligible(**broker, progress)
+                    && (ignores_lag || progress.is_caught_up(log_end, context.now, context.lag_time_max_ms))
+                    && context.is_eligible(**broker, progress)
             })
             .map(|(broker, _)| *broker)
             .collect()
     }
 
     /// Members of the ISR that have not kept up for longer than `replica.lag.time.max.ms`.
-    pub fn out_of_sync_replicas(&self, log_end: i64, rule: &IsrContext) -> Vec<BrokerId> {
+    pub fn out_of_sync_replicas(&self, log_end: i64, context: &IsrCheckContext) -> Vec<BrokerId> {
         self.followers
             .iter()
             .filter(|(broker, progress)| {
-                self.isr.contains(broker) && !progress.is_caught_up(log_end, rule.now, rule.lag_time_max_ms)
+                self.isr.contains(broker) && !progress.is_caught_up(log_end, context.now, context.lag_time_max_ms)
             })
             .map(|(broker, _)| *broker)
             .collect()
@@ -242,11 +249,12 @@ impl LeaderState {
 
     /// When the next follower's lag time runs out; `None` while every follower has all records or has lagged for longer
     /// already.
-    pub fn next_lag_check(&self, log_end: i64, rule: &IsrContext) -> Option<Instant> {
+    pub fn next_lag_check(&self, log_end: i64, context: &IsrCheckContext) -> Option<Instant> {
         let behind = |progress: &&FollowerProgress| progress.offset.is_none_or(|offset| offset < log_end);
-        let runs_out = |at: Instant| at.plus_millis(rule.lag_time_max_ms + 1);
-        let moments = self.followers.values().filter(behind).filter_map(|progress| progress.caught_up_at.map(runs_out));
-        moments.filter(|at| *at > rule.now).min()
+        let expires_at = |at: Instant| at.plus_millis(context.lag_time_max_ms + 1);
+        let deadlines =
+            self.followers.values().filter(behind).filter_map(|progress| progress.caught_up_at.map(expires_at));
+        deadlines.filter(|at| *at > context.now).min()
     }
 
     /// The smallest log start among the in-sync replicas, this one included (`Partition.lowWatermarkIfLeader`).
@@ -259,7 +267,7 @@ impl LeaderState {
 }
 
 /// What decides which replicas are in sync, besides the leader's own data.
-pub(crate) struct IsrContext<'a> {
+pub(crate) struct IsrCheckContext<'a> {
     /// The metadata applied.
     pub image: &'a MetadataImage,
     pub config: &'a TopicConfig,
@@ -270,7 +278,7 @@ pub(crate) struct IsrContext<'a> {
     pub mutant: Option<Mutant>,
 }
 
-impl IsrContext<'_> {
+impl IsrCheckContext<'_> {
     /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker epoch that the
     /// controller knows (KIP-903).
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {

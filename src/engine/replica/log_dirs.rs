@@ -5,29 +5,29 @@
 //! Not here: moves between directories (`moves.rs`).
 
 use super::ReplicaManager;
-use crate::io::{Ctx, LogRead, StorageOp, dir_meta_key};
+use crate::io::{Ctx, LogReader, StorageOp, dir_meta_key};
 use bytes::{Buf, Bytes};
-use kafkarium_protocol::ids::{LogDir, LogId};
+use kafkarium_protocol::ids::{LogDirNumber, LogId};
 
 /// The name of the last log's number, in the directory of each deleted log.
 const LAST_LOG_KEY: &str = "replica/last-log";
 
 /// The log directories of a broker: the number of logs in each, and the last log id.
 #[derive(Debug, Clone, Default)]
-pub(super) struct LogDirs {
+pub(super) struct LogDirAllocator {
     /// The number of the last log, in any directory.
     last_log: u64,
     /// The same as each directory has it in its store.
-    stored_last_log: [u64; LogDir::MAX as usize],
+    stored_last_log: [u64; LogDirNumber::MAX as usize],
     /// How many logs each directory has.
-    log_counts: [usize; LogDir::MAX as usize],
+    log_counts: [usize; LogDirNumber::MAX as usize],
 }
 
-impl LogDirs {
-    /// Reads the stored last log ids. [`LogDirs::add_log`] adds the store's logs.
-    pub fn recover(read: &dyn LogRead) -> LogDirs {
-        let mut dirs = LogDirs::default();
-        for dir in LogDir::all(LogDir::MAX) {
+impl LogDirAllocator {
+    /// Reads the stored last log ids. [`LogDirAllocator::add_log`] adds the store's logs.
+    pub fn recover(read: &dyn LogReader) -> LogDirAllocator {
+        let mut dirs = LogDirAllocator::default();
+        for dir in LogDirNumber::all(LogDirNumber::MAX) {
             let stored = read.meta(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
@@ -47,15 +47,15 @@ impl LogDirs {
     }
 
     /// The id of a new log in a directory.
-    pub fn new_log(&mut self, dir: LogDir) -> LogId {
+    pub fn allocate_log_id(&mut self, dir: LogDirNumber) -> LogId {
         self.last_log += 1;
         self.log_counts[dir.index()] += 1;
         LogId::new(dir, self.last_log)
     }
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
-    pub fn emptiest(&self, count: u8) -> LogDir {
-        LogDir::all(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDir::FIRST)
+    pub fn emptiest(&self, count: u8) -> LogDirNumber {
+        LogDirNumber::all(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.

@@ -3,11 +3,11 @@
 //! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
 //! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
 
-use super::partition::{LogDeadlines, Replica};
+use super::partition::{MaintenanceDeadlines, Replica};
 use super::timers::ReplicaTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
-use crate::log::LogToClean;
+use crate::log::CleaningPriority;
 use crate::time::{Instant, WallTime};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
@@ -18,14 +18,14 @@ pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
 
 /// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or later.
 #[derive(Debug, Clone, Default)]
-pub(super) struct LogMaintenance {
+pub(super) struct LogMaintenanceSchedule {
     /// Logs that were touched since the last check, each once.
     touched: Vec<PartitionId>,
     /// By the time at which old records expire: of topics with a retention of their own, and of the others.
     own_retention: BTreeSet<(i64, PartitionId)>,
     retention: BTreeSet<(i64, PartitionId)>,
     /// Logs that are worth cleaning, the one that needs it most last.
-    cleaning: BTreeSet<(LogToClean, PartitionId)>,
+    cleaning: BTreeSet<(CleaningPriority, PartitionId)>,
     cleaning_checks: BTreeSet<(i64, PartitionId)>,
     /// Logs with producers.
     with_producers: BTreeSet<PartitionId>,
@@ -33,21 +33,21 @@ pub(super) struct LogMaintenance {
     needs_checkpoint: BTreeSet<PartitionId>,
 }
 
-impl LogMaintenance {
-    fn retention_of(&mut self, is_own: bool) -> &mut BTreeSet<(i64, PartitionId)> {
+impl LogMaintenanceSchedule {
+    fn retention_queue(&mut self, is_own: bool) -> &mut BTreeSet<(i64, PartitionId)> {
         if is_own { &mut self.own_retention } else { &mut self.retention }
     }
 
-    /// A log has changed, or its settings.
+    /// Marks a log whose content or settings have changed.
     pub fn touch(&mut self, id: PartitionId, replica: &mut Replica) {
         if !std::mem::replace(&mut replica.deadlines.is_touched, true) {
             self.touched.push(id);
         }
     }
 
-    fn unschedule(&mut self, id: PartitionId, deadlines: &LogDeadlines) {
+    fn unschedule(&mut self, id: PartitionId, deadlines: &MaintenanceDeadlines) {
         if let Some((is_own, at)) = deadlines.retention {
-            self.retention_of(is_own).remove(&(at, id));
+            self.retention_queue(is_own).remove(&(at, id));
         }
         if let Some(priority) = deadlines.cleaning {
             self.cleaning.remove(&(priority, id));
@@ -57,9 +57,9 @@ impl LogMaintenance {
         }
     }
 
-    fn schedule(&mut self, id: PartitionId, deadlines: &LogDeadlines) {
+    fn schedule(&mut self, id: PartitionId, deadlines: &MaintenanceDeadlines) {
         if let Some((is_own, at)) = deadlines.retention {
-            self.retention_of(is_own).insert((at, id));
+            self.retention_queue(is_own).insert((at, id));
         }
         self.cleaning.extend(deadlines.cleaning.map(|priority| (priority, id)));
         self.cleaning_checks.extend(deadlines.cleaning_check_ms.map(|at| (at, id)));
@@ -82,11 +82,11 @@ fn set_membership(members: &mut BTreeSet<PartitionId>, id: PartitionId, is_membe
 }
 
 impl Replica {
-    fn deadlines(&self, wall: WallTime) -> LogDeadlines {
+    fn maintenance_deadlines(&self, wall: WallTime) -> MaintenanceDeadlines {
         let is_own = self.config.has_own_retention;
         let cleans = self.config.cleanup_compact && self.leader_epoch >= 0;
         let log = Some(&self.log).filter(|_| cleans);
-        LogDeadlines {
+        MaintenanceDeadlines {
             is_touched: false,
             retention: self.log.next_retention_ms(&self.config).map(|at| (is_own, at)),
             cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
@@ -96,27 +96,27 @@ impl Replica {
 }
 
 impl ReplicaManager {
-    /// A log has changed, or its settings.
+    /// Marks a log whose content or settings have changed.
     pub(crate) fn touch_log(&mut self, id: PartitionId) {
         if let Some(replica) = self.partitions.get_mut(&id) {
-            self.upkeep.touch(id, replica);
+            self.maintenance.touch(id, replica);
         }
     }
 
     /// Finds the next work of the touched logs.
     fn reschedule_touched(&mut self, cx: &Ctx) {
-        for id in std::mem::take(&mut self.upkeep.touched) {
+        for id in std::mem::take(&mut self.maintenance.touched) {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.complete_transactions(replica.high_watermark);
-            self.upkeep.unschedule(id, &replica.deadlines);
-            replica.deadlines = replica.deadlines(cx.wall);
-            self.upkeep.schedule(id, &replica.deadlines);
+            self.maintenance.unschedule(id, &replica.deadlines);
+            replica.deadlines = replica.maintenance_deadlines(cx.wall);
+            self.maintenance.schedule(id, &replica.deadlines);
             set_membership(
-                &mut self.upkeep.with_producers,
+                &mut self.maintenance.with_producers,
                 id,
                 replica.log.has_producers() || !replica.guards.is_empty(),
             );
-            set_membership(&mut self.upkeep.needs_checkpoint, id, replica.log.needs_checkpoint());
+            set_membership(&mut self.maintenance.needs_checkpoint, id, replica.log.needs_checkpoint());
         }
     }
 
@@ -127,14 +127,14 @@ impl ReplicaManager {
 
     /// Deletes old records (`LogManager.cleanupLogs`) on leaders and followers, each by itself. One round is for topics with a retention of their own, another
     /// for the rest.
-    pub(super) fn retention_round(&mut self, cx: &mut Ctx, env: &ReplicaEnv, is_own: bool) {
+    pub(super) fn run_retention(&mut self, cx: &mut Ctx, env: &ReplicaEnv, is_own: bool) {
         let (interval_ms, timer) = match is_own {
             true => (env.config.own_retention_check_interval_ms, ReplicaTimer::OwnRetention),
             false => (env.config.retention_check_interval_ms, ReplicaTimer::Retention),
         };
         self.reschedule_touched(cx);
         let wall_ms = cx.wall.0;
-        let due = self.upkeep.retention_of(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
+        let due = self.maintenance.retention_queue(is_own).iter().take_while(|(at, _)| *at <= wall_ms);
         let mut due: Vec<PartitionId> = due.map(|(_, id)| *id).take(env.config.partitions_per_step).collect();
         due.sort_unstable();
         let mut moved = Vec::new();
@@ -144,7 +144,7 @@ impl ReplicaManager {
                 moved.push(*id);
             } else if let Some((_, at)) = replica.deadlines.retention.take() {
                 // Other replicas lack the old records: the next high watermark marks it again.
-                self.upkeep.retention_of(is_own).remove(&(at, *id));
+                self.maintenance.retention_queue(is_own).remove(&(at, *id));
             }
         }
         self.schedule_next_round(cx.now, interval_ms, timer, due.len() < env.config.partitions_per_step);
@@ -159,7 +159,7 @@ impl ReplicaManager {
     pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let excess = cx.log().excess_bytes();
         // Until the metadata is current, compacted topics are not known.
-        if excess == 0 || !self.is_current {
+        if excess == 0 || !self.is_metadata_current {
             return;
         }
         // What compaction keeps is state, not history: no limit deletes it.
@@ -184,7 +184,7 @@ impl ReplicaManager {
                 ControlFlow::Continue(())
             });
             // The next fetch reports what cannot be read.
-            if scanned.is_ok() && replica.log.trim(cx, start_offset) {
+            if scanned.is_ok() && replica.log.advance_start_offset(cx, start_offset) {
                 moved.push(*id);
             }
         }
@@ -198,7 +198,7 @@ impl ReplicaManager {
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaTimer::Producers);
         self.reschedule_touched(cx);
-        for id in self.upkeep.with_producers.clone() {
+        for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
             replica.log.expire_producers(cx.wall, env.config.producer_id_expiration_ms);
             replica.guards.remove_expired();
@@ -207,38 +207,38 @@ impl ReplicaManager {
     }
 
     /// Changed logs write their checkpoints.
-    pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, portion: usize) {
+    pub(super) fn write_log_checkpoints(&mut self, cx: &mut Ctx, max_logs: usize) {
         self.reschedule_touched(cx);
-        let some: Vec<PartitionId> = self.upkeep.needs_checkpoint.iter().copied().take(portion).collect();
+        let some: Vec<PartitionId> = self.maintenance.needs_checkpoint.iter().copied().take(max_logs).collect();
         for id in some {
-            self.upkeep.needs_checkpoint.remove(&id);
+            self.maintenance.needs_checkpoint.remove(&id);
             if let Some(replica) = self.partitions.get_mut(&id) {
                 replica.log.checkpoint(cx);
             }
         }
-        let is_done = self.upkeep.needs_checkpoint.is_empty();
+        let is_done = self.maintenance.needs_checkpoint.is_empty();
         self.schedule_next_round(cx.now, LOG_CHECKPOINT_INTERVAL_MS, ReplicaTimer::LogCheckpoints, is_done);
     }
 
     /// The log that needs compaction most, if one does.
     pub(super) fn dirtiest_log(&mut self, cx: &Ctx) -> Option<PartitionId> {
-        while let Some(&(at, id)) = self.upkeep.cleaning_checks.first()
+        while let Some(&(at, id)) = self.maintenance.cleaning_checks.first()
             && at <= cx.wall.0
         {
-            self.upkeep.cleaning_checks.pop_first();
+            self.maintenance.cleaning_checks.pop_first();
             if let Some(replica) = self.partitions.get_mut(&id) {
                 replica.deadlines.cleaning_check_ms = None;
             }
             self.touch_log(id);
         }
         self.reschedule_touched(cx);
-        self.upkeep.cleaning.last().map(|(_, id)| *id)
+        self.maintenance.cleaning.last().map(|(_, id)| *id)
     }
 
     /// A log is skipped until it is touched again.
     pub(super) fn skip_cleaning(&mut self, id: PartitionId) {
         if let Some(priority) = self.partitions.get_mut(&id).and_then(|replica| replica.deadlines.cleaning.take()) {
-            self.upkeep.cleaning.remove(&(priority, id));
+            self.maintenance.cleaning.remove(&(priority, id));
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
 //! when the high watermark has passed them.
 
-use super::purgatory::{ParkedPartition, PendingResponse, WaitFor};
-use super::{ReplicaAccess, ReplicaEnv, ReplicaManager};
+use super::purgatory::{ParkedResponse, PartitionWait, WaitCondition};
+use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::ProducerSummary;
 use crate::mutant::Mutant;
 use crate::rpc::Rpc;
-use crate::txn::markers::{MarkerId, marker_batch};
+use crate::txn::markers::{TxnMarkerId, marker_batch};
 use crate::txn::metadata::EPOCH_BUMP_VERSION;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -26,18 +26,19 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         marker: &TxnMarker,
-        target: MarkerId,
+        target: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         let offset = self.append_marker(cx, env, id, marker)?;
         if cx.has_mutant(Mutant::MarkerAnsweredAtOnce) {
             self.marker_results.push((target, ErrorCode::None));
             return Ok(());
         }
-        let wait = ParkedPartition { at: (0, 0), partition: id, offset, wait_for: WaitFor::Replicated, is_done: false };
+        let wait =
+            PartitionWait { at: (0, 0), partition: id, offset, wait_for: WaitCondition::Replicated, is_done: false };
         let deadline = cx.now.plus_millis(env.config.peer_request_timeout_ms);
-        self.park_for(cx, None, Some(deadline), PendingResponse::Marker { target, error: ErrorCode::None }, vec![wait]);
+        self.park_for(cx, None, Some(deadline), ParkedResponse::Marker { target, error: ErrorCode::None }, vec![wait]);
         self.complete_replicated_waits(cx, env, id);
-        self.after_coordinators(cx, rpc, env);
+        self.flush_coordinator_writes(cx, rpc, env);
         Ok(())
     }
 
@@ -52,7 +53,7 @@ impl ReplicaManager {
         id: PartitionId,
         marker: &TxnMarker,
     ) -> Result<i64, ErrorCode> {
-        let replica = self.find_replica(env, id, -1, ReplicaAccess::Leader)?;
+        let replica = self.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
         let leader_epoch = replica.leader_epoch;
         // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is late, and must not
         // end a later one (KIP-890). Without an open transaction it is a repetition (KAFKA-19999).
@@ -71,7 +72,7 @@ impl ReplicaManager {
     }
 
     /// The results of markers since the last call.
-    pub(crate) fn take_marker_results(&mut self) -> Vec<(MarkerId, ErrorCode)> {
+    pub(crate) fn take_marker_results(&mut self) -> Vec<(TxnMarkerId, ErrorCode)> {
         std::mem::take(&mut self.marker_results)
     }
 }

@@ -5,8 +5,8 @@
 //! own high watermark, and never truncates its log to it (KIP-101). A log is deleted only by metadata that includes
 //! this broker's present registration. A step changes a limited number of partitions.
 
-use super::leader::LeaderState;
-use super::partition::{Replica, Role};
+use super::leader::PartitionLeaderState;
+use super::partition::{Replica, ReplicaRoleState};
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::config::TopicConfig;
@@ -35,10 +35,10 @@ pub(super) struct MetadataBacklog {
     /// The next ones, and whether to check the settings of their topic too.
     queue: BTreeMap<PartitionId, bool>,
     /// Those that came after them.
-    later: BTreeMap<PartitionId, bool>,
-    /// The ends of the metadata that are reached with `queue` and with `later`.
+    next_queue: BTreeMap<PartitionId, bool>,
+    /// The ends of the metadata that are reached with `queue` and with `next_queue`.
     queue_end: i64,
-    later_end: i64,
+    next_queue_end: i64,
     /// The end of the metadata that every replica has applied.
     applied_end: i64,
     is_scheduled: bool,
@@ -46,43 +46,43 @@ pub(super) struct MetadataBacklog {
 
 impl MetadataBacklog {
     fn add(&mut self, id: PartitionId, with_settings: bool) {
-        *self.later.entry(id).or_default() |= with_settings;
+        *self.next_queue.entry(id).or_default() |= with_settings;
     }
 
     /// All changes up to an end of the metadata were added.
     fn set_end(&mut self, end_offset: i64) {
-        self.later_end = end_offset;
+        self.next_queue_end = end_offset;
         self.swap_if_empty();
     }
 
     fn swap_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
-            self.queue = std::mem::take(&mut self.later);
-            self.queue_end = self.later_end;
+            self.queue = std::mem::take(&mut self.next_queue);
+            self.queue_end = self.next_queue_end;
             if self.queue.is_empty() {
                 self.applied_end = self.queue_end;
             }
         }
     }
 
-    fn next(&mut self) -> Option<(PartitionId, bool)> {
+    fn pop(&mut self) -> Option<(PartitionId, bool)> {
         let (id, with_settings) = self.queue.pop_first()?;
         // Its latest state is applied.
-        let again = self.later.remove(&id).unwrap_or(false);
+        let again = self.next_queue.remove(&id).unwrap_or(false);
         Some((id, with_settings || again))
     }
 
     /// Whether a partition has something to apply.
     pub fn contains(&self, id: PartitionId) -> bool {
-        self.queue.contains_key(&id) || self.later.contains_key(&id)
+        self.queue.contains_key(&id) || self.next_queue.contains_key(&id)
     }
 }
 
 impl ReplicaManager {
     /// Applies changes of the metadata, which `env.image` already has.
     pub fn apply_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, delta: &MetadataDelta) {
-        let was_current = self.is_current;
+        let was_current = self.is_metadata_current;
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
         if was_current {
@@ -103,7 +103,7 @@ impl ReplicaManager {
 
     /// The end of the metadata that every replica here has applied.
     pub fn applied_end(&self, image: &MetadataImage) -> i64 {
-        if self.is_current { self.backlog.applied_end } else { image.end_offset }
+        if self.is_metadata_current { self.backlog.applied_end } else { image.end_offset }
     }
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
@@ -145,10 +145,11 @@ impl ReplicaManager {
         }
         if !delta.brokers.is_empty() {
             // Brokers joined, left, or may be in sync again: leaders with such a follower check their ISR.
-            let concerns =
-                |leader: &LeaderState| leader.followers.keys().any(|follower| delta.brokers.contains(follower));
+            let affects = |leader: &PartitionLeaderState| {
+                leader.followers.keys().any(|follower| delta.brokers.contains(follower))
+            };
             let all = self.partitions.iter();
-            for (id, _) in all.filter(|(_, replica)| replica.as_leader().is_some_and(concerns)) {
+            for (id, _) in all.filter(|(_, replica)| replica.as_leader().is_some_and(affects)) {
                 self.backlog.add(*id, false);
             }
         }
@@ -166,7 +167,7 @@ impl ReplicaManager {
     fn apply_backlog(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let mut configs = TopicConfigCache::new();
         for _ in 0..env.config.partitions_per_step.div_ceil(ROLE_WEIGHT) {
-            let Some((id, with_settings)) = self.backlog.next() else { break };
+            let Some((id, with_settings)) = self.backlog.pop() else { break };
             self.apply_backlog_entry(cx, env, id, with_settings, &mut configs);
             self.backlog.swap_if_empty();
         }
@@ -215,7 +216,7 @@ impl ReplicaManager {
             }
         } else if state.leader_epoch == replica.leader_epoch && state.partition_epoch >= replica.partition_epoch {
             let is_newer = state.partition_epoch > replica.partition_epoch;
-            if let Role::Leader(leader) = &mut replica.role {
+            if let ReplicaRoleState::Leader(leader) = &mut replica.role {
                 // The ISR may be known already from the controller's response, which does not have the replicas.
                 leader.set_replicas(env.broker, &state.replicas, cx.now);
                 if is_newer {
@@ -231,8 +232,8 @@ impl ReplicaManager {
 
     fn create_replica(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, configs: &mut TopicConfigCache) {
         let (topic, config) = resolve_topic_config(env, id.topic, configs);
-        let dir = self.dir_for(env, id);
-        let mut log = PartitionLog::create(cx, self.dirs.new_log(dir), id, &topic);
+        let dir = self.choose_log_dir(env, id);
+        let mut log = PartitionLog::create(cx, self.dirs.allocate_log_id(dir), id, &topic);
         log.configure(&config);
         self.partitions.insert(id, Replica::new(log, topic, config, 0));
         self.touch_log(id);
@@ -259,25 +260,25 @@ impl ReplicaManager {
             replica.log.begin_epoch(cx, state.leader_epoch);
         }
         let log_end = replica.log.end_offset();
-        let mut leader = LeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
+        let mut leader = PartitionLeaderState::new(log_end, env.broker, &state.replicas, &state.isr, cx.now);
         leader.stalled_since = (replica.high_watermark < log_end).then_some(cx.now);
         let high_watermark = replica.high_watermark;
-        match std::mem::replace(&mut replica.role, Role::Leader(Box::new(leader))) {
-            Role::Leader(mut old) => {
+        match std::mem::replace(&mut replica.role, ReplicaRoleState::Leader(Box::new(leader))) {
+            ReplicaRoleState::Leader(mut old) => {
                 let leader = replica.as_leader_mut().expect("just made");
                 leader.waits_replicated.append(&mut old.waits_replicated);
                 leader.waits_persisted.append(&mut old.waits_persisted);
                 leader.waits_deleted.append(&mut old.waits_deleted);
                 self.deactivate_followers(id, old.followers.keys());
             }
-            Role::Follower | Role::Idle => {}
+            ReplicaRoleState::Follower | ReplicaRoleState::Idle => {}
         }
         self.record_write(cx, id);
         self.notify_coordinator(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
-        self.touch_readers(id);
+        self.notify_readers(id);
         self.raise_high_watermark(cx, env, id);
-        self.arm_lag_check(cx, env, id);
+        self.schedule_lag_check(cx, env, id);
     }
 
     /// This broker follows a leader, or none while no replica can lead.
@@ -286,13 +287,13 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("the replica exists");
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
-        if let Role::Leader(old) = std::mem::replace(&mut replica.role, Role::Follower) {
+        if let ReplicaRoleState::Leader(old) = std::mem::replace(&mut replica.role, ReplicaRoleState::Follower) {
             self.deactivate_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }
         let (leader_epoch, leader) = (state.leader_epoch, state.leader);
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
-        self.touch_readers(id);
+        self.notify_readers(id);
         if cx.has_mutant(Mutant::TruncateToHighWatermark) {
             self.truncate_to_high_watermark(cx, id);
         }
@@ -312,15 +313,15 @@ impl ReplicaManager {
             return;
         }
         self.stop_fetching(id);
-        self.touch_readers(id);
+        self.notify_readers(id);
         self.notify_coordinator(id);
         self.remove_moves(cx, id);
         let replica = self.partitions.remove(&id).expect("just seen");
-        self.upkeep.remove(id, &replica);
+        self.maintenance.remove(id, &replica);
         self.checkpoint.remove(replica.log.id());
         self.before_log_deletion(cx, replica.log.id());
         replica.log.delete(cx);
-        if let Role::Leader(old) = replica.role {
+        if let ReplicaRoleState::Leader(old) = replica.role {
             self.deactivate_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }

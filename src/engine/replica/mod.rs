@@ -10,11 +10,12 @@
 //! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the logs).
 
 pub(crate) mod append;
+mod change_notifications;
 pub(crate) mod checkpoint;
 mod cleaner;
 pub(crate) mod damaged;
 pub(crate) mod follower;
-mod internal;
+pub(crate) mod follower_sessions;
 pub(crate) mod isr;
 pub(crate) mod leader;
 mod log_dirs;
@@ -23,7 +24,6 @@ pub(crate) mod markers;
 mod metadata;
 pub mod moves;
 pub(crate) mod partition;
-pub(crate) mod peer_fetch;
 pub(crate) mod purgatory;
 pub(crate) mod rejected_batches;
 mod replica_map;
@@ -39,21 +39,21 @@ mod tests;
 
 use crate::config::{ClusterConfig, TopicConfig};
 use crate::controller::image::MetadataImage;
-use crate::data_loss::StoreLosses;
-use crate::io::{Ctx, LogInfo, ReadError, Wake};
+use crate::data_loss::StoreDataLoss;
+use crate::io::{Ctx, LogReadError, StoreLogSummary, Wake};
 use crate::log::PartitionLog;
 use crate::observe::EventKind;
 use crate::rpc::{Rpc, RpcResult};
 use crate::time::Instant;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::TopicName;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, ConnectionId, LeaderHint, LogId, PartitionId, TopicId};
-use leader::IsrContext;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, CurrentLeaderHint, LogId, PartitionId, TopicId};
+use leader::IsrCheckContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use timers::{ReplicaTimer, ReplicaTimers};
+use timers::{ReplicaTimer, ReplicaTimerQueue};
 
 /// How often expired producers are looked for (`producer.id.expiration.check.interval.ms`).
 const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
@@ -61,7 +61,7 @@ const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
 /// The longest time until old records are first looked for (`log.initial.task.delay.ms`).
 const FIRST_RETENTION_CHECK_MS: u64 = 30_000;
 
-/// What the replicas can use of their broker.
+/// The state of the broker that the replica manager reads: configuration, epoch, metadata and controller.
 pub struct ReplicaEnv<'a> {
     /// What all brokers have in common.
     pub config: &'a ClusterConfig,
@@ -80,28 +80,28 @@ pub struct ReplicaEnv<'a> {
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaManager {
     partitions: replica_map::ReplicaMap,
-    dirs: log_dirs::LogDirs,
+    dirs: log_dirs::LogDirAllocator,
     /// The replicas that move to another log directory.
     pub(crate) moves: moves::LogDirMoves,
     backlog: metadata::MetadataBacklog,
     /// The applied metadata has this broker's latest registration.
-    is_current: bool,
+    is_metadata_current: bool,
     controller: Option<BrokerId>,
     /// Steps that wrote to logs and are not known to be safe yet, in order.
     unpersisted_writes: VecDeque<(u64, PartitionId)>,
-    timers: ReplicaTimers,
-    upkeep: maintenance::LogMaintenance,
-    cleaner: cleaner::Cleaner,
+    timers: ReplicaTimerQueue,
+    maintenance: maintenance::LogMaintenanceSchedule,
+    cleaner: cleaner::LogCleaner,
     fetchers: BTreeMap<BrokerId, follower::ReplicaFetcher>,
     touched_fetchers: BTreeSet<BrokerId>,
-    peers: BTreeMap<BrokerId, peer_fetch::FollowerSession>,
-    touched_peers: BTreeSet<BrokerId>,
+    follower_sessions: BTreeMap<BrokerId, follower_sessions::FollowerFetchSession>,
+    touched_followers: BTreeSet<BrokerId>,
     throttle: throttle::ReplicationThrottle,
-    clients: session::FetchManager,
+    client_fetches: session::ClientFetchManager,
     purgatory: purgatory::Purgatory,
-    rejected: rejected_batches::RejectedBatches,
+    rejected: rejected_batches::RejectedBatchCache,
     /// Replicas that have lost records.
-    pub(crate) damages: damaged::DamageTracker,
+    pub(crate) damages: damaged::DamagedReplicaTracker,
     isr_changes: isr::AlterPartitionManager,
     checkpoint: checkpoint::HighWatermarkCheckpoint,
     /// Partitions of internal topics with changes that their coordinator does not know yet.
@@ -109,7 +109,7 @@ pub struct ReplicaManager {
     /// Partitions that share groups read and that have changed.
     share_changes: BTreeSet<PartitionId>,
     /// The results of transaction markers.
-    marker_results: Vec<(MarkerId, ErrorCode)>,
+    marker_results: Vec<(TxnMarkerId, ErrorCode)>,
     bytes_in: u64,
     records_in: u64,
     bytes_out: u64,
@@ -117,7 +117,7 @@ pub struct ReplicaManager {
 
 /// Which replica may answer a request about a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReplicaAccess {
+pub(crate) enum RequiredReplicaRole {
     /// Only its leader.
     Leader,
     AnyReplica,
@@ -128,14 +128,14 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
-    pub fn recover(cx: &mut Ctx, losses: StoreLosses) -> Result<ReplicaManager, ReadError> {
-        let dirs = log_dirs::LogDirs::recover(cx.log());
-        let damages = damaged::DamageTracker::from_losses(cx, losses);
+    pub fn recover(cx: &mut Ctx, losses: StoreDataLoss) -> Result<ReplicaManager, LogReadError> {
+        let dirs = log_dirs::LogDirAllocator::recover(cx.log());
+        let damages = damaged::DamagedReplicaTracker::from_losses(cx, losses);
         let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log());
         let mut replicas = ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
-        replicas.convert_checkpoint(cx);
+        replicas.migrate_legacy_checkpoint(cx);
         let config = Arc::new(TopicConfig::default());
-        let is_data = |info: &LogInfo| info.log != LogId::METADATA;
+        let is_data = |info: &StoreLogSummary| info.log != LogId::METADATA;
         cx.log().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.add_log(info.log));
         let current = moves::current_logs(cx.log());
         replicas.recover_moves(cx, &current);
@@ -191,13 +191,13 @@ impl ReplicaManager {
     }
 
     /// The store takes writes again.
-    pub fn on_store_capacity(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
         self.finish_step(cx, rpc, env);
     }
 
-    /// Time has passed.
+    /// Runs the timers that are due.
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.begin_step(cx, env);
         while let Some(timer) = self.timers.pop_due(cx.now) {
@@ -224,13 +224,13 @@ impl ReplicaManager {
     }
 
     /// Whether the applied metadata has this broker's latest registration.
-    pub fn is_current(&self) -> bool {
-        self.is_current
+    pub fn is_metadata_current(&self) -> bool {
+        self.is_metadata_current
     }
 
     /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in Kafka.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
-        for parked in self.purgatory.requests_of(connection) {
+        for parked in self.purgatory.requests_by_connection(connection) {
             self.cancel_parked(parked);
         }
         self.cancel_fetches_of(connection);
@@ -253,14 +253,14 @@ impl ReplicaManager {
 
     /// How many requests of clients wait.
     pub fn parked_count(&self) -> usize {
-        self.purgatory.len() + self.clients.parked_count()
+        self.purgatory.len() + self.client_fetches.parked_count()
     }
 
     fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaTimer) {
         match timer {
             ReplicaTimer::Parked(parked) => self.expire_parked(cx, env, parked),
             ReplicaTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
-            ReplicaTimer::PeerFetch(peer) => self.expire_peer_fetch(cx, peer),
+            ReplicaTimer::PeerFetch(peer) => self.expire_follower_fetch(cx, peer),
             ReplicaTimer::Throttle(peer) => self.unthrottle_follower(peer),
             ReplicaTimer::FetchPartition(leader, id) => self.resume_fetching(leader, id),
             ReplicaTimer::Fetcher(leader) => {
@@ -272,8 +272,8 @@ impl ReplicaManager {
             ReplicaTimer::Metadata => self.resume_backlog(cx, env),
             ReplicaTimer::Checkpoint => self.write_checkpoint(cx),
             ReplicaTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
-            ReplicaTimer::Retention => self.retention_round(cx, env, false),
-            ReplicaTimer::OwnRetention => self.retention_round(cx, env, true),
+            ReplicaTimer::Retention => self.run_retention(cx, env, false),
+            ReplicaTimer::OwnRetention => self.run_retention(cx, env, true),
             ReplicaTimer::Producers => self.expire_producers(cx, env),
             ReplicaTimer::Cleaner => self.clean_logs(cx, env),
             ReplicaTimer::Moves => self.continue_moves(cx, env),
@@ -286,10 +286,10 @@ impl ReplicaManager {
             self.controller = env.controller;
             self.isr_changes.on_controller_changed();
         }
-        if !self.is_current && env.broker_epoch.is_some() {
+        if !self.is_metadata_current && env.broker_epoch.is_some() {
             let registered = env.image.brokers.get(&env.broker).map(|registered| registered.broker_epoch);
             if registered == env.broker_epoch {
-                self.is_current = true;
+                self.is_metadata_current = true;
                 let first_ms = env.config.retention_check_interval_ms.min(FIRST_RETENTION_CHECK_MS);
                 self.timers.set(cx.now.plus_millis(first_ms), ReplicaTimer::Retention);
                 self.timers
@@ -307,7 +307,7 @@ impl ReplicaManager {
     /// After every input: handles what was touched, in an order in which each step sees the previous ones.
     fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.serve_touched_clients(cx, env);
-        self.serve_touched_peers(cx);
+        self.serve_touched_followers(cx);
         self.handle_read_errors(cx, env);
         self.send_fetches(cx, rpc, env);
         self.send_isr_changes(cx, rpc, env);
@@ -322,12 +322,12 @@ impl ReplicaManager {
         {
             replica.last_write_seq = seq;
             self.unpersisted_writes.push_back((seq, id));
-            self.upkeep.touch(id, replica);
+            self.maintenance.touch(id, replica);
         }
     }
 
     /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR; otherwise the broker stops.
-    pub(crate) fn on_read_error(cx: &mut Ctx, error: &ReadError) -> ErrorCode {
+    pub(crate) fn on_read_error(cx: &mut Ctx, error: &LogReadError) -> ErrorCode {
         match error.damaged {
             Some(_) => cx.record_damage(error.clone()),
             None => cx.emit(EventKind::StorageFailed { reason: error.to_string() }),
@@ -346,14 +346,15 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         current_leader_epoch: i32,
-        access: ReplicaAccess,
+        access: RequiredReplicaRole,
     ) -> Result<&Replica, ErrorCode> {
         if env.image.partition(id).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
-        let replica = self.partitions.get(&id).filter(|_| self.is_current).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        replica.check_epoch(current_leader_epoch)?;
-        if replica.leader_epoch < 0 || (access == ReplicaAccess::Leader && !replica.is_leader()) {
+        let replica =
+            self.partitions.get(&id).filter(|_| self.is_metadata_current).ok_or(ErrorCode::NotLeaderOrFollower)?;
+        replica.check_leader_epoch(current_leader_epoch)?;
+        if replica.leader_epoch < 0 || (access == RequiredReplicaRole::Leader && !replica.is_leader()) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         if !replica.is_leader() && self.damages.is_damaged(id) {
@@ -375,7 +376,7 @@ impl ReplicaManager {
 
     /// A replica, if it leads its partition.
     pub(crate) fn leader_replica(&self, id: PartitionId) -> Option<&Replica> {
-        self.partitions.get(&id).filter(|replica| self.is_current && replica.is_leader())
+        self.partitions.get(&id).filter(|replica| self.is_metadata_current && replica.is_leader())
     }
 
     /// A replica, to change it.
@@ -389,7 +390,7 @@ impl ReplicaManager {
 
     /// A client's fetch session.
     pub(crate) fn client_session(&mut self, id: i32) -> Option<&mut session::FetchSession> {
-        self.clients.session_mut(id)
+        self.client_fetches.session_mut(id)
     }
 
     /// Counts a batch of records from a client.
@@ -403,9 +404,9 @@ impl ReplicaManager {
         self.bytes_out += u64::try_from(bytes).expect("a size fits 64 bits");
     }
 
-    /// The rule for in-sync replicas, for one partition.
-    fn isr_context<'a>(env: &ReplicaEnv<'a>, config: &'a TopicConfig, now: Instant) -> IsrContext<'a> {
-        IsrContext {
+    /// The context for the ISR checks of one partition.
+    fn isr_context<'a>(env: &ReplicaEnv<'a>, config: &'a TopicConfig, now: Instant) -> IsrCheckContext<'a> {
+        IsrCheckContext {
             image: env.image,
             config,
             now,
@@ -429,6 +430,6 @@ pub(crate) fn resolve_topic(image: &MetadataImage, name: &TopicName, id: uuid::U
 
 /// The leader of a partition, for an error after which a client would ask for it (KIP-951); `None` if the metadata does
 /// not have the partition.
-pub(crate) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<LeaderHint> {
-    image.partition(id).map(|state| LeaderHint { broker: state.leader, epoch: state.leader_epoch })
+pub(crate) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<CurrentLeaderHint> {
+    image.partition(id).map(|state| CurrentLeaderHint { broker: state.leader, epoch: state.leader_epoch })
 }

@@ -14,15 +14,15 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::controller::configs::broker_value;
-use crate::io::{Ctx, DIR_META_PREFIX, LogInfo, LogRead, ReadError, StorageOp};
+use crate::controller::configs::broker_config_value;
+use crate::io::{Ctx, DIR_META_PREFIX, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::PartitionLog;
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use crate::time::Instant;
 use bytes::Bytes;
 use kafkarium_protocol::batch::BatchHeader;
-use kafkarium_protocol::ids::{LogDir, LogId, PartitionId};
+use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
@@ -38,7 +38,7 @@ const RATE_CONFIG: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const RATE_CHECK_MS: u64 = 1_000;
 /// The pause after each step, in milliseconds.
 const PAUSE_MS: u64 = 3;
-/// The pause if nothing can be copied: the store has no room, or the log is damaged.
+/// The pause if nothing can be copied: the store is full, or the log is damaged.
 const BLOCKED_PAUSE_MS: u64 = 100;
 
 /// A future log.
@@ -58,17 +58,17 @@ impl FutureLog {
     }
 
     /// One that the store has after a restart.
-    fn recovered(info: &LogInfo) -> FutureLog {
+    fn recovered(info: &StoreLogSummary) -> FutureLog {
         let (start, end) = (info.start_offset, info.end_offset);
         FutureLog { range: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
     }
 
     /// Removes what the current log has lost from an offset on. Of an earlier start, or a later one than its end, nothing is of use.
-    fn truncate(&mut self, cx: &mut Ctx, log: &PartitionLog, changed_from: Option<i64>) -> Result<(), ReadError> {
-        let is_of_use = |(start, end): &(i64, i64)| {
+    fn truncate(&mut self, cx: &mut Ctx, log: &PartitionLog, changed_from: Option<i64>) -> Result<(), LogReadError> {
+        let is_usable = |(start, end): &(i64, i64)| {
             changed_from.is_none_or(|changed_from| changed_from >= *start) && log.start_offset() <= *end
         };
-        self.range = self.range.filter(is_of_use);
+        self.range = self.range.filter(is_usable);
         let (Some((_, end)), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
         if changed_from < *end {
             let mut removed = 0;
@@ -85,10 +85,10 @@ impl FutureLog {
 
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
-    fn compare(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, ReadError> {
+    fn compare(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
         let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
-        let headers = |id: LogId| -> Result<Vec<BatchHeader>, ReadError> {
+        let headers = |id: LogId| -> Result<Vec<BatchHeader>, LogReadError> {
             let (mut found, mut bytes) = (Vec::new(), 0);
             cx.log().scan(id, from, &mut |header| {
                 found.push(*header);
@@ -129,7 +129,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 }
 
 /// The result of a step.
-enum CopyProgress {
+enum LogCopyProgress {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
     Some,
@@ -141,13 +141,13 @@ enum CopyProgress {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LogDirMoves {
     futures: BTreeMap<PartitionId, FutureLog>,
-    /// The partition that was copied last: each gets its turn.
+    /// The partition that was copied last, for round robin.
     last: Option<PartitionId>,
     /// Logs to delete when a step is persisted.
     replaced: VecDeque<(u64, PartitionId, LogId)>,
     /// The directories of replicas that this broker does not have yet (`LogManager.preferredLogDirs`).
-    preferred: BTreeMap<PartitionId, LogDir>,
-    is_armed: bool,
+    preferred: BTreeMap<PartitionId, LogDirNumber>,
+    is_scheduled: bool,
     /// When the last step copied something, and how many bytes.
     copied: (Instant, u64),
 }
@@ -170,12 +170,12 @@ pub fn parse_future_marker(key: &str) -> Option<LogId> {
 }
 
 /// The future logs of a store, with those that were never created.
-fn future_logs(read: &dyn LogRead) -> BTreeSet<LogId> {
+fn future_logs(read: &dyn LogReader) -> BTreeSet<LogId> {
     read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker(key)).collect()
 }
 
 /// The current logs of a store, without future and replaced ones.
-pub fn current_logs(read: &dyn LogRead) -> Vec<LogInfo> {
+pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
     let (logs, future_ids) = (read.logs(), future_logs(read));
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
@@ -187,7 +187,7 @@ pub fn current_logs(read: &dyn LogRead) -> Vec<LogInfo> {
 
 impl ReplicaManager {
     /// After a restart: continues moves, and deletes the logs that others have replaced.
-    pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[LogInfo]) {
+    pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[StoreLogSummary]) {
         let future_ids = future_logs(cx.log());
         let logs = cx.log().logs();
         if future_ids.is_empty() && logs.len() == current.len() {
@@ -202,7 +202,7 @@ impl ReplicaManager {
             }
         }
         for info in logs {
-            let LogInfo { log, partition, .. } = info;
+            let StoreLogSummary { log, partition, .. } = info;
             let latest = current.get(&partition).copied();
             if latest == Some(log) {
                 continue;
@@ -220,7 +220,7 @@ impl ReplicaManager {
     }
 
     /// Starts, changes or cancels the move of a replica (`ReplicaManager.alterReplicaLogDirs`).
-    pub(crate) fn move_to_dir(&mut self, cx: &mut Ctx, id: PartitionId, dir: LogDir) {
+    pub(crate) fn move_to_dir(&mut self, cx: &mut Ctx, id: PartitionId, dir: LogDirNumber) {
         if self.moves.futures.get(&id).is_some_and(|future| future.log.dir() != dir) {
             self.cancel_move(cx, id);
         }
@@ -228,20 +228,20 @@ impl ReplicaManager {
         if replica.log.id().dir() == dir || self.moves.futures.contains_key(&id) {
             return;
         }
-        let log = self.dirs.new_log(dir);
+        let log = self.dirs.allocate_log_id(dir);
         cx.write(StorageOp::PutMeta { key: future_marker_key(log), value: Bytes::new() });
         cx.write(StorageOp::CreateLog { log, partition: id, topic: replica.topic.to_string() });
         self.moves.futures.insert(id, FutureLog::new(log));
-        self.arm_moves(cx, PAUSE_MS);
+        self.schedule_moves(cx, PAUSE_MS);
     }
 
     /// Chooses the directory of a replica that this broker does not have yet.
-    pub(crate) fn prefer_dir(&mut self, id: PartitionId, dir: LogDir) {
+    pub(crate) fn prefer_dir(&mut self, id: PartitionId, dir: LogDirNumber) {
         self.moves.preferred.insert(id, dir);
     }
 
     /// The directory for a new log.
-    pub(super) fn dir_for(&mut self, env: &ReplicaEnv, id: PartitionId) -> LogDir {
+    pub(super) fn choose_log_dir(&mut self, env: &ReplicaEnv, id: PartitionId) -> LogDirNumber {
         self.moves.preferred.remove(&id).unwrap_or_else(|| self.dirs.emptiest(env.config.log_dirs))
     }
 
@@ -269,9 +269,9 @@ impl ReplicaManager {
 
     /// Copies a part of the next log.
     pub(super) fn continue_moves(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.moves.is_armed = false;
-        if let Some(pause_ms) = self.throttled_ms(cx, env) {
-            return self.arm_moves(cx, pause_ms);
+        self.moves.is_scheduled = false;
+        if let Some(pause_ms) = self.move_throttle_ms(cx, env) {
+            return self.schedule_moves(cx, pause_ms);
         }
         let after = self.moves.last.map_or(Bound::Unbounded, Bound::Excluded);
         let next = self.moves.futures.range((after, Bound::Unbounded)).next().or(self.moves.futures.first_key_value());
@@ -280,10 +280,10 @@ impl ReplicaManager {
         let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
         if cx.log().has_capacity() && !self.damages.is_damaged(id) {
             match self.copy_slice(cx, env, id, &mut future) {
-                Ok(CopyProgress::Everything) => self.promote_future_log(cx, id, future),
+                Ok(LogCopyProgress::Everything) => self.promote_future_log(cx, id, future),
                 Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
-                Ok(CopyProgress::Nothing) => {}
-                Ok(CopyProgress::Some) => pause_ms = PAUSE_MS,
+                Ok(LogCopyProgress::Nothing) => {}
+                Ok(LogCopyProgress::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
                     ReplicaManager::on_read_error(cx, &error);
                     // A truncation may be missing in it.
@@ -293,12 +293,12 @@ impl ReplicaManager {
             self.moves.copied = (cx.now, future.size_bytes.saturating_sub(before));
             self.moves.futures.entry(id).and_modify(|known| *known = future);
         }
-        self.arm_moves(cx, pause_ms);
+        self.schedule_moves(cx, pause_ms);
     }
 
     /// How long the limit delays the next step.
-    fn throttled_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
-        let rate: u64 = broker_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
+    fn move_throttle_ms(&self, cx: &Ctx, env: &ReplicaEnv) -> Option<u64> {
+        let rate: u64 = broker_config_value(env.image, env.config, env.broker, RATE_CONFIG)?.trim().parse().ok()?;
         let (at, bytes) = self.moves.copied;
         let due = at.plus_millis(bytes.saturating_mul(1_000) / rate.max(1));
         (due > cx.now).then(|| RATE_CHECK_MS.min(due.as_millis() - cx.now.as_millis()).max(1))
@@ -311,14 +311,14 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         future: &mut FutureLog,
-    ) -> Result<CopyProgress, ReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(CopyProgress::Nothing) };
-        let changed_from = replica.log.take_changed_from();
+    ) -> Result<LogCopyProgress, LogReadError> {
+        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogCopyProgress::Nothing) };
+        let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
         if future.compare(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
-            return Ok(CopyProgress::Some);
+            return Ok(LogCopyProgress::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
         let from = future.range.map_or(log.start_offset(), |(_, end)| end);
@@ -340,9 +340,9 @@ impl ReplicaManager {
             cx.write(StorageOp::Append { log: future.log, batch });
         }
         Ok(match is_new {
-            _ if *end == log.end_offset() => CopyProgress::Everything,
-            true => CopyProgress::Some,
-            false => CopyProgress::Nothing,
+            _ if *end == log.end_offset() => LogCopyProgress::Everything,
+            true => LogCopyProgress::Some,
+            false => LogCopyProgress::Nothing,
         })
     }
 
@@ -350,7 +350,7 @@ impl ReplicaManager {
     fn promote_future_log(&mut self, cx: &mut Ctx, id: PartitionId, future: FutureLog) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let old = replica.log.id();
-        replica.log = replica.log.move_to(cx, future.log, future.range.map_or(0, |(start, _)| start));
+        replica.log = replica.log.with_log_id(cx, future.log, future.range.map_or(0, |(start, _)| start));
         // Before the mark goes: a start with the new log also finds its high watermark.
         self.checkpoint.write_now(cx, future.log, replica.high_watermark);
         self.moves.futures.remove(&id);
@@ -389,11 +389,11 @@ impl ReplicaManager {
 
     /// The metadata is current after a start: continues the moves.
     pub(super) fn resume_moves(&mut self, cx: &Ctx) {
-        self.arm_moves(cx, PAUSE_MS);
+        self.schedule_moves(cx, PAUSE_MS);
     }
 
-    fn arm_moves(&mut self, cx: &Ctx, pause_ms: u64) {
-        if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_armed, true) {
+    fn schedule_moves(&mut self, cx: &Ctx, pause_ms: u64) {
+        if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true) {
             self.timers.set(cx.now.plus_millis(pause_ms), ReplicaTimer::Moves);
         }
     }

@@ -4,10 +4,10 @@
 //! The leader epoch never decreases. Decisions are in `leader.rs` and `isr.rs` for leaders, and in `follower.rs` for
 //! followers.
 
-use super::leader::LeaderState;
+use super::leader::PartitionLeaderState;
 use super::session::PartitionWatcher;
 use crate::config::TopicConfig;
-use crate::log::{LogToClean, PartitionLog};
+use crate::log::{CleaningPriority, PartitionLog};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::topic_names::is_internal;
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct VerificationState {
+pub(super) struct VerificationStateEntry {
     /// The epoch that the producer writes in.
     pub(super) epoch: i16,
     pub(super) number: u64,
@@ -26,7 +26,7 @@ pub(super) struct VerificationState {
 /// The guards of a replica, by producer.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct VerificationGuards {
-    pub(super) open: BTreeMap<i64, VerificationState>,
+    pub(super) open: BTreeMap<i64, VerificationStateEntry>,
     pub(super) last: u64,
     /// Rises each time that old guards are removed.
     pub(super) round: u64,
@@ -50,25 +50,25 @@ impl VerificationGuards {
 
 /// When a log is next due for retention and for compaction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct LogDeadlines {
+pub(crate) struct MaintenanceDeadlines {
     /// Something has changed, and the others may be outdated.
     pub(super) is_touched: bool,
     /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
     pub(super) retention: Option<(bool, i64)>,
     /// How much it is worth cleaning.
-    pub(super) cleaning: Option<LogToClean>,
+    pub(super) cleaning: Option<CleaningPriority>,
     /// When that may change, in milliseconds of wall time.
     pub(super) cleaning_check_ms: Option<i64>,
 }
 
 /// The role of a replica.
 #[derive(Debug, Clone)]
-pub(crate) enum Role {
+pub(crate) enum ReplicaRoleState {
     /// Nothing is known of its partition yet.
     Idle,
     /// It follows [`Replica::leader`].
     Follower,
-    Leader(Box<LeaderState>),
+    Leader(Box<PartitionLeaderState>),
 }
 
 /// One replica on this broker.
@@ -81,7 +81,7 @@ pub(crate) struct Replica {
     /// The topic is internal: its coordinator has to know of changes here.
     pub is_internal: bool,
     pub config: Arc<TopicConfig>,
-    pub role: Role,
+    pub role: ReplicaRoleState,
     /// The leader, by the metadata applied.
     pub leader: Option<BrokerId>,
     /// The leader epoch applied; −1 before any.
@@ -95,8 +95,8 @@ pub(crate) struct Replica {
     /// Transactions that are about to begin here.
     pub guards: VerificationGuards,
     /// When its log is checked again.
-    pub deadlines: LogDeadlines,
-    /// The last step that wrote to the log, by its persist sequence number: a step notes each replica once.
+    pub deadlines: MaintenanceDeadlines,
+    /// The last step that wrote to the log, by its persist sequence number: a step records each replica once.
     pub last_write_seq: u64,
 }
 
@@ -109,31 +109,31 @@ impl Replica {
             is_internal: is_internal(&topic),
             topic,
             config,
-            role: Role::Idle,
+            role: ReplicaRoleState::Idle,
             leader: None,
             leader_epoch: -1,
             partition_epoch: -1,
             high_watermark,
             readers: BTreeSet::new(),
             guards: VerificationGuards::default(),
-            deadlines: LogDeadlines::default(),
+            deadlines: MaintenanceDeadlines::default(),
             last_write_seq: 0,
         }
     }
 
     /// Its state as the leader, if it leads.
-    pub fn as_leader(&self) -> Option<&LeaderState> {
+    pub fn as_leader(&self) -> Option<&PartitionLeaderState> {
         match &self.role {
-            Role::Leader(leader) => Some(leader),
-            Role::Follower | Role::Idle => None,
+            ReplicaRoleState::Leader(leader) => Some(leader),
+            ReplicaRoleState::Follower | ReplicaRoleState::Idle => None,
         }
     }
 
     /// The same, to change it.
-    pub fn as_leader_mut(&mut self) -> Option<&mut LeaderState> {
+    pub fn as_leader_mut(&mut self) -> Option<&mut PartitionLeaderState> {
         match &mut self.role {
-            Role::Leader(leader) => Some(leader),
-            Role::Follower | Role::Idle => None,
+            ReplicaRoleState::Leader(leader) => Some(leader),
+            ReplicaRoleState::Follower | ReplicaRoleState::Idle => None,
         }
     }
 
@@ -146,7 +146,7 @@ impl Replica {
     ///
     /// # Errors
     /// `FENCED_LEADER_EPOCH` for an older one, `UNKNOWN_LEADER_EPOCH` for a newer one.
-    pub fn check_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
+    pub fn check_leader_epoch(&self, current_leader_epoch: i32) -> Result<(), ErrorCode> {
         match current_leader_epoch {
             epoch if epoch < 0 || epoch == self.leader_epoch => Ok(()),
             epoch if epoch < self.leader_epoch => Err(ErrorCode::FencedLeaderEpoch),

@@ -5,36 +5,36 @@
 //! Invariant: a request gets one response: when its last partition is complete, or after its timeout; none if its
 //! client has disconnected. Nothing is polled: the code that completes a partition calls this module.
 
-use super::leader::{LeaderState, OffsetWait};
+use super::leader::{OffsetWaiter, PartitionLeaderState};
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager, leader_hint};
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::time::Instant;
-use crate::txn::markers::MarkerId;
+use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint};
 use kafka_protocol::messages::{BrokerId as WireBroker, DeleteRecordsResponse, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{ConnectionId, LeaderHint, PartitionId};
+use kafkarium_protocol::ids::{ConnectionId, CurrentLeaderHint, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The response to a parked request, filled in as its partitions are done.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum PendingResponse {
+pub(crate) enum ParkedResponse {
     Produce(ProduceResponse),
     DeleteRecords(DeleteRecordsResponse),
     /// A marker of a transaction, which no client waits for.
     Marker {
-        target: MarkerId,
+        target: TxnMarkerId,
         error: ErrorCode,
     },
 }
 
 /// What a partition of a request waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum WaitFor {
+pub(crate) enum WaitCondition {
     /// The high watermark.
     Replicated,
     /// The leader's own disk.
@@ -45,13 +45,13 @@ pub(crate) enum WaitFor {
 
 /// One partition of a parked request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ParkedPartition {
-    /// Its place in the draft: topic and partition.
+pub(crate) struct PartitionWait {
+    /// Its topic index and partition index in the response.
     pub at: (usize, usize),
     pub partition: PartitionId,
     /// The offset it waits for.
     pub offset: i64,
-    pub wait_for: WaitFor,
+    pub wait_for: WaitCondition,
     pub is_done: bool,
 }
 
@@ -61,8 +61,8 @@ pub(crate) struct ParkedRequest {
     /// The client's request; `None` for a marker.
     client: Option<(RequestToken, ConnectionId)>,
     deadline: Option<Instant>,
-    pending: PendingResponse,
-    partitions: Vec<ParkedPartition>,
+    pending: ParkedResponse,
+    partitions: Vec<PartitionWait>,
     waiting: usize,
 }
 
@@ -80,14 +80,14 @@ impl Purgatory {
         self.parked.len()
     }
 
-    pub fn requests_of(&self, connection: ConnectionId) -> Vec<u64> {
+    pub fn requests_by_connection(&self, connection: ConnectionId) -> Vec<u64> {
         self.by_connection.range((connection, 0)..=(connection, u64::MAX)).map(|(_, parked)| *parked).collect()
     }
 
-    /// Notes the low watermark of deleted records.
-    pub fn set_low_watermark(&mut self, wait: OffsetWait, low_watermark: i64) {
+    /// Sets the low watermark in a DeleteRecords response.
+    pub fn set_low_watermark(&mut self, wait: OffsetWaiter, low_watermark: i64) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
-            && let PendingResponse::DeleteRecords(response) = &mut parked.pending
+            && let ParkedResponse::DeleteRecords(response) = &mut parked.pending
         {
             let (topic, partition) = parked.partitions[wait.index].at;
             response.topics[topic].partitions[partition].low_watermark = low_watermark;
@@ -103,12 +103,12 @@ impl Purgatory {
     }
 }
 
-impl LeaderState {
-    fn waits(&mut self, wait_for: WaitFor) -> &mut BTreeSet<OffsetWait> {
+impl PartitionLeaderState {
+    fn waiters_mut(&mut self, wait_for: WaitCondition) -> &mut BTreeSet<OffsetWaiter> {
         match wait_for {
-            WaitFor::Replicated => &mut self.waits_replicated,
-            WaitFor::Persisted => &mut self.waits_persisted,
-            WaitFor::Deleted => &mut self.waits_deleted,
+            WaitCondition::Replicated => &mut self.waits_replicated,
+            WaitCondition::Persisted => &mut self.waits_persisted,
+            WaitCondition::Deleted => &mut self.waits_deleted,
         }
     }
 }
@@ -121,8 +121,8 @@ impl ReplicaManager {
         token: RequestToken,
         connection: ConnectionId,
         deadline: Option<Instant>,
-        pending: PendingResponse,
-        partitions: Vec<ParkedPartition>,
+        pending: ParkedResponse,
+        partitions: Vec<PartitionWait>,
     ) -> Option<u64> {
         self.park_for(cx, Some((token, connection)), deadline, pending, partitions)
     }
@@ -133,8 +133,8 @@ impl ReplicaManager {
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,
         deadline: Option<Instant>,
-        pending: PendingResponse,
-        partitions: Vec<ParkedPartition>,
+        pending: ParkedResponse,
+        partitions: Vec<PartitionWait>,
     ) -> Option<u64> {
         if partitions.is_empty() {
             self.send_pending_response(cx, client, pending);
@@ -145,7 +145,7 @@ impl ReplicaManager {
         for (index, entry) in partitions.iter().enumerate() {
             let replica = self.partitions.get_mut(&entry.partition).expect("a request waits for replicas that exist");
             let leader = replica.as_leader_mut().expect("a request waits for leaders");
-            leader.waits(entry.wait_for).insert(OffsetWait { offset: entry.offset, parked, index });
+            leader.waiters_mut(entry.wait_for).insert(OffsetWaiter { offset: entry.offset, parked, index });
         }
         if let Some(at) = deadline {
             self.timers.set(at, ReplicaTimer::Parked(parked));
@@ -164,7 +164,7 @@ impl ReplicaManager {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         id: PartitionId,
-        wait: OffsetWait,
+        wait: OffsetWaiter,
         error: ErrorCode,
     ) {
         let Some(parked) = self.purgatory.parked.get_mut(&wait.parked) else { return };
@@ -172,7 +172,7 @@ impl ReplicaManager {
         assert!(entry.partition == id && !entry.is_done, "a place is finished once, by its own partition");
         entry.is_done = true;
         let at = entry.at;
-        set_error(&mut parked.pending, at, error, env.image, id);
+        set_partition_error(&mut parked.pending, at, error, env.image, id);
         parked.waiting -= 1;
         if parked.waiting == 0 {
             let done = self.purgatory.remove(wait.parked).expect("just seen");
@@ -185,24 +185,30 @@ impl ReplicaManager {
         let Some(mut expired) = self.purgatory.remove(parked) else { return };
         self.drop_waits(parked, &expired);
         for entry in expired.partitions.iter().filter(|entry| !entry.is_done) {
-            set_error(&mut expired.pending, entry.at, ErrorCode::RequestTimedOut, env.image, entry.partition);
+            set_partition_error(&mut expired.pending, entry.at, ErrorCode::RequestTimedOut, env.image, entry.partition);
         }
         self.complete_parked(cx, parked, expired);
     }
 
     /// A parked request's client has disconnected.
     pub(super) fn cancel_parked(&mut self, parked: u64) {
-        let Some(forgotten) = self.purgatory.remove(parked) else { return };
-        self.drop_waits(parked, &forgotten);
-        if let Some(at) = forgotten.deadline {
+        let Some(cancelled) = self.purgatory.remove(parked) else { return };
+        self.drop_waits(parked, &cancelled);
+        if let Some(at) = cancelled.deadline {
             self.timers.cancel(at, ReplicaTimer::Parked(parked));
         }
     }
 
     /// This broker no longer leads a partition: ends all requests that wait for it.
-    pub(super) fn fail_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, mut old: LeaderState) {
-        for wait_for in [WaitFor::Replicated, WaitFor::Persisted, WaitFor::Deleted] {
-            for wait in std::mem::take(old.waits(wait_for)) {
+    pub(super) fn fail_waits(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        id: PartitionId,
+        mut old: PartitionLeaderState,
+    ) {
+        for wait_for in [WaitCondition::Replicated, WaitCondition::Persisted, WaitCondition::Deleted] {
+            for wait in std::mem::take(old.waiters_mut(wait_for)) {
                 self.finish_wait(cx, env, id, wait, ErrorCode::NotLeaderOrFollower);
             }
         }
@@ -212,7 +218,7 @@ impl ReplicaManager {
         for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
             let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
-                leader.waits(entry.wait_for).remove(&OffsetWait { offset: entry.offset, parked, index });
+                leader.waiters_mut(entry.wait_for).remove(&OffsetWaiter { offset: entry.offset, parked, index });
             }
         }
     }
@@ -228,28 +234,28 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,
-        pending: PendingResponse,
+        pending: ParkedResponse,
     ) {
         let response = match pending {
-            PendingResponse::Produce(response) => Response::Produce(response),
-            PendingResponse::DeleteRecords(response) => Response::DeleteRecords(response),
-            PendingResponse::Marker { target: entry, error } => return self.marker_results.push((entry, error)),
+            ParkedResponse::Produce(response) => Response::Produce(response),
+            ParkedResponse::DeleteRecords(response) => Response::DeleteRecords(response),
+            ParkedResponse::Marker { target: entry, error } => return self.marker_results.push((entry, error)),
         };
         let (token, _) = client.expect("a client waits for a response");
-        cx.push(Effect::Respond { token, response });
+        cx.push_effect(Effect::Respond { token, response });
     }
 }
 
-/// Writes an error (or none) into a draft, with the leader if the client would have to ask for it.
-pub(crate) fn set_error(
-    pending: &mut PendingResponse,
+/// Writes an error (or none) into a parked response, with the leader if the client would have to ask for it.
+pub(crate) fn set_partition_error(
+    pending: &mut ParkedResponse,
     at: (usize, usize),
     error: ErrorCode,
     image: &MetadataImage,
     id: PartitionId,
 ) {
     match pending {
-        PendingResponse::Produce(response) => {
+        ParkedResponse::Produce(response) => {
             let partition = &mut response.responses[at.0].partition_responses[at.1];
             partition.error_code = error.code();
             if matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
@@ -262,8 +268,8 @@ pub(crate) fn set_error(
                 }
             }
         }
-        PendingResponse::Marker { error: result, .. } => *result = error,
-        PendingResponse::DeleteRecords(response) => {
+        ParkedResponse::Marker { error: result, .. } => *result = error,
+        ParkedResponse::DeleteRecords(response) => {
             response.topics[at.0].partitions[at.1].error_code = error.code();
             if !error.is_none() {
                 response.topics[at.0].partitions[at.1].low_watermark = -1;
@@ -272,14 +278,14 @@ pub(crate) fn set_error(
     }
 }
 
-fn leader_hint_to_wire(hint: LeaderHint) -> LeaderIdAndEpoch {
+fn leader_hint_to_wire(hint: CurrentLeaderHint) -> LeaderIdAndEpoch {
     LeaderIdAndEpoch::default()
         .with_leader_id(WireBroker(hint.broker.map_or(-1, |broker| broker.0)))
         .with_leader_epoch(hint.epoch)
 }
 
 /// Adds a leader's address to a response, once (KIP-951).
-fn add_node_endpoint(response: &mut ProduceResponse, image: &MetadataImage, hint: LeaderHint) {
+fn add_node_endpoint(response: &mut ProduceResponse, image: &MetadataImage, hint: CurrentLeaderHint) {
     let Some(leader) = hint.broker else { return };
     let Some(broker) = image.brokers.get(&leader) else { return };
     if response.node_endpoints.iter().any(|endpoint| endpoint.node_id.0 == leader.0) {

@@ -32,21 +32,21 @@ struct RejectedBatch {
 
 /// The batches that a leader has recently rejected with a retriable error, by partition and producer id.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RejectedBatches {
+pub(crate) struct RejectedBatchCache {
     batches: BTreeMap<(PartitionId, i64), RejectedBatch>,
 }
 
 /// Whether a sequence number comes after another; they wrap around at 2^31.
-fn is_after(sequence: i32, other: i32) -> bool {
+fn is_later_sequence(sequence: i32, other: i32) -> bool {
     let distance = sequence.wrapping_sub(other) & i32::MAX;
     distance != 0 && distance < 1 << 30
 }
 
-impl RejectedBatches {
+impl RejectedBatchCache {
     /// The error of an earlier refused batch that has to come before this one.
     pub(crate) fn earlier_error(&self, now: Instant, id: PartitionId, header: &BatchHeader) -> Option<ErrorCode> {
         let entry = self.batches.get(&(id, header.producer_id))?;
-        let follows = entry.epoch == header.producer_epoch && is_after(header.base_sequence, entry.sequence);
+        let follows = entry.epoch == header.producer_epoch && is_later_sequence(header.base_sequence, entry.sequence);
         (follows && now < entry.until).then_some(entry.code)
     }
 
@@ -80,14 +80,14 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn header(epoch: i16, sequence: i32) -> BatchHeader {
-        BatchBuilder::new().producer(7, epoch, sequence).value(100, b"v").build().expect("a batch").header
+        BatchBuilder::new().producer(7, epoch, sequence).with_value(100, b"v").build().expect("a batch").header
     }
 
     #[test]
     fn batches_after_a_rejected_one_are_rejected_until_it_is_accepted_or_expires() {
-        let (mut rejected, start) = (RejectedBatches::default(), Instant::ZERO);
+        let (mut rejected, start) = (RejectedBatchCache::default(), Instant::ZERO);
         let id = PartitionId::new(TopicId::NONE, 0);
-        let reason = |rejected: &RejectedBatches, at: u64, header: &BatchHeader| {
+        let reason = |rejected: &RejectedBatchCache, at: u64, header: &BatchHeader| {
             rejected.earlier_error(start.plus_millis(at), id, header)
         };
         rejected.record(start, id, &header(0, 10), ErrorCode::NotEnoughReplicas);
@@ -107,9 +107,9 @@ mod tests {
 
     #[test]
     fn batches_without_sequence_numbers_are_not_recorded() {
-        let mut rejected = RejectedBatches::default();
+        let mut rejected = RejectedBatchCache::default();
         let id = PartitionId::new(TopicId::NONE, 0);
-        let plain = BatchBuilder::new().value(100, b"v").build().expect("a batch").header;
+        let plain = BatchBuilder::new().with_value(100, b"v").build().expect("a batch").header;
         rejected.record(Instant::ZERO, id, &plain, ErrorCode::NotEnoughReplicas);
         assert!(rejected.batches.is_empty());
     }

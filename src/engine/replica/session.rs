@@ -8,7 +8,7 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::access::image::AccessImage;
+use crate::access::image::SecurityImage;
 use crate::access::login::ClientIdentity;
 use crate::io::{Ctx, RequestToken};
 use crate::prng::Prng;
@@ -37,7 +37,7 @@ pub(crate) enum PartitionWatcher {
 
 /// One partition that a client fetches.
 #[derive(Debug, Clone)]
-pub(crate) struct FetchSlot {
+pub(crate) struct CachedFetchPartition {
     /// The topic's name, if the client fetches by name.
     pub topic_name: TopicName,
     /// The topic's id, if it fetches by id.
@@ -58,9 +58,9 @@ pub(crate) struct FetchSlot {
     pub watched: Option<PartitionId>,
 }
 
-impl FetchSlot {
-    fn new(topic_name: TopicName, topic_id: Uuid, partition: i32) -> FetchSlot {
-        FetchSlot {
+impl CachedFetchPartition {
+    fn new(topic_name: TopicName, topic_id: Uuid, partition: i32) -> CachedFetchPartition {
+        CachedFetchPartition {
             topic_name,
             topic_id,
             partition,
@@ -84,22 +84,22 @@ impl FetchSlot {
 
 /// The partitions that a client fetches together.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FetchSet {
-    slots: Vec<Option<FetchSlot>>,
+pub(crate) struct FetchPartitionSet {
+    slots: Vec<Option<CachedFetchPartition>>,
     free: Vec<u32>,
     /// The slots whose partition may have changed.
     pub dirty: BTreeSet<u32>,
-    /// The first slot of the next response: partitions take turns.
+    /// The first slot of the next response, for round robin.
     pub next_slot: u32,
 }
 
-impl FetchSet {
-    pub fn slot(&self, index: u32) -> Option<&FetchSlot> {
+impl FetchPartitionSet {
+    pub fn slot(&self, index: u32) -> Option<&CachedFetchPartition> {
         self.slots.get(usize::try_from(index).ok()?)?.as_ref()
     }
 
     /// A slot, to change it.
-    pub fn slot_mut(&mut self, index: u32) -> Option<&mut FetchSlot> {
+    pub fn slot_mut(&mut self, index: u32) -> Option<&mut CachedFetchPartition> {
         self.slots.get_mut(usize::try_from(index).ok()?)?.as_mut()
     }
 
@@ -109,18 +109,18 @@ impl FetchSet {
     }
 
     /// All slots, in order, starting with the next one in turn.
-    pub fn all(&self) -> Vec<u32> {
+    pub fn all_slots(&self) -> Vec<u32> {
         let count = u32::try_from(self.slots.len()).expect("fewer slots than a request has bytes");
         let first = self.next_slot.min(count);
         (first..count).chain(0..first).filter(|index| self.slot(*index).is_some()).collect()
     }
 
     /// The dirty slots, in order, starting with the next one in turn.
-    pub fn all_dirty(&self) -> Vec<u32> {
+    pub fn dirty_slots(&self) -> Vec<u32> {
         self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
     }
 
-    fn add(&mut self, slot: FetchSlot) -> u32 {
+    fn add(&mut self, slot: CachedFetchPartition) -> u32 {
         let index = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
             u32::try_from(self.slots.len() - 1).expect("fewer slots than a request has bytes")
@@ -130,7 +130,7 @@ impl FetchSet {
         index
     }
 
-    fn remove(&mut self, index: u32) -> Option<FetchSlot> {
+    fn remove(&mut self, index: u32) -> Option<CachedFetchPartition> {
         let slot = self.slots.get_mut(usize::try_from(index).ok()?)?.take()?;
         self.free.push(index);
         self.dirty.remove(&index);
@@ -138,14 +138,15 @@ impl FetchSet {
     }
 
     /// All partitions of a request.
-    fn from_request(request: &FetchRequest) -> FetchSet {
-        let mut set = FetchSet::default();
+    fn from_request(request: &FetchRequest) -> FetchPartitionSet {
+        let mut set = FetchPartitionSet::default();
         // Each once, as in a session; its last entry applies.
         let mut indexes = BTreeMap::new();
         for topic in &request.topics {
             for requested in &topic.partitions {
                 let key = (topic.topic.as_str(), topic.topic_id, requested.partition);
-                let new = || set.add(FetchSlot::new(topic.topic.clone(), topic.topic_id, requested.partition));
+                let new =
+                    || set.add(CachedFetchPartition::new(topic.topic.clone(), topic.topic_id, requested.partition));
                 let index = *indexes.entry(key).or_insert_with(new);
                 set.slot_mut(index).expect("just made").update(requested);
             }
@@ -155,7 +156,7 @@ impl FetchSet {
 }
 
 /// The key of a slot in a session.
-type SlotKey = (TopicName, Uuid, i32);
+type FetchPartitionKey = (TopicName, Uuid, i32);
 
 /// A client's session.
 #[derive(Debug, Clone)]
@@ -163,14 +164,14 @@ pub(crate) struct FetchSession {
     /// The client that opened it, if its access is limited.
     owner: Option<Arc<ClientIdentity>>,
     /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
-    acls: Weak<AccessImage>,
+    acls: Weak<SecurityImage>,
     next_epoch: i32,
     uses_ids: bool,
     last_used: Instant,
-    by_key: BTreeMap<SlotKey, u32>,
+    by_key: BTreeMap<FetchPartitionKey, u32>,
     parked: Option<u64>,
     /// The partitions.
-    pub set: FetchSet,
+    pub set: FetchPartitionSet,
 }
 
 impl FetchSession {
@@ -180,7 +181,7 @@ impl FetchSession {
     }
 
     /// Marks all partitions after a change of ACLs, so that those without new records are authorized again too.
-    fn mark_if_acls_changed(&mut self, acls: &Arc<AccessImage>) {
+    fn mark_if_acls_changed(&mut self, acls: &Arc<SecurityImage>) {
         if self.acls.as_ptr() != Arc::as_ptr(acls) {
             self.acls = Arc::downgrade(acls);
             self.set.dirty.extend(self.by_key.values().copied());
@@ -188,16 +189,15 @@ impl FetchSession {
     }
 
     /// Applies what a request adds, changes and forgets. Returns the removed slots.
-    fn update(&mut self, request: &FetchRequest) -> Vec<(u32, FetchSlot)> {
+    fn update(&mut self, request: &FetchRequest) -> Vec<(u32, CachedFetchPartition)> {
         for topic in &request.topics {
             // The name is copied: a slice of the request would keep all of it in memory as long as the session lives.
             let name = TopicName(kafka_protocol::protocol::StrBytes::from_string(topic.topic.to_string()));
             for requested in &topic.partitions {
                 let key = (name.clone(), topic.topic_id, requested.partition);
-                let index = *self
-                    .by_key
-                    .entry(key)
-                    .or_insert_with(|| self.set.add(FetchSlot::new(name.clone(), topic.topic_id, requested.partition)));
+                let index = *self.by_key.entry(key).or_insert_with(|| {
+                    self.set.add(CachedFetchPartition::new(name.clone(), topic.topic_id, requested.partition))
+                });
                 self.set.slot_mut(index).expect("a key's slot exists").update(requested);
                 self.set.dirty.insert(index);
             }
@@ -217,7 +217,7 @@ impl FetchSession {
 
 /// The partitions of a fetch.
 #[derive(Debug, Clone)]
-pub(crate) enum FetchSource {
+pub(crate) enum FetchContext {
     /// Those of a session: all of them, or only the changed ones.
     Session {
         /// The session.
@@ -226,7 +226,7 @@ pub(crate) enum FetchSource {
         is_full: bool,
     },
     /// Those of the request.
-    Request(FetchSet),
+    Request(FetchPartitionSet),
 }
 
 /// The fields of a client's request.
@@ -247,27 +247,27 @@ pub(crate) struct FetchParams {
 
 /// A fetch that waits.
 #[derive(Debug, Clone)]
-pub(crate) struct ParkedFetch {
+pub(crate) struct ParkedClientFetch {
     pub token: RequestToken,
     pub connection: ConnectionId,
     pub params: FetchParams,
-    pub source: FetchSource,
+    pub source: FetchContext,
     /// Until when it waits.
     pub deadline: Instant,
 }
 
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct FetchManager {
+pub(crate) struct ClientFetchManager {
     sessions: BTreeMap<i32, FetchSession>,
     by_last_use: BTreeSet<(Instant, i32)>,
-    parked: BTreeMap<u64, ParkedFetch>,
+    parked: BTreeMap<u64, ParkedClientFetch>,
     by_connection: BTreeSet<(ConnectionId, u64)>,
     touched: BTreeSet<u64>,
     last_parked: u64,
 }
 
-impl FetchManager {
+impl ClientFetchManager {
     /// How many fetches wait.
     pub fn parked_count(&self) -> usize {
         self.parked.len()
@@ -282,7 +282,7 @@ impl FetchManager {
         self.sessions.get_mut(&id)
     }
 
-    /// Adds a session, if there is room or an old one can be evicted (`FetchSessionCacheShard.tryEvict`).
+    /// Adds a session, if there is capacity or an old one can be evicted (`FetchSessionCacheShard.tryEvict`).
     fn add(
         &mut self,
         rng: &mut Prng,
@@ -311,7 +311,7 @@ impl FetchManager {
     }
 
     fn watchers_of(&self, id: i32) -> Vec<PartitionWatcher> {
-        let slots = self.sessions.get(&id).map(|session| session.set.all()).unwrap_or_default();
+        let slots = self.sessions.get(&id).map(|session| session.set.all_slots()).unwrap_or_default();
         slots.into_iter().map(|slot| PartitionWatcher::Session(id, slot)).collect()
     }
 
@@ -335,24 +335,24 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH` or `FETCH_SESSION_TOPIC_ID_ERROR`.
-    pub(crate) fn fetch_source(
+    pub(crate) fn new_fetch_context(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
         client: Option<&Arc<ClientIdentity>>,
         request: &FetchRequest,
-    ) -> Result<FetchSource, ErrorCode> {
+    ) -> Result<FetchContext, ErrorCode> {
         // Other epochs continue a session.
         let is_full = matches!(request.session_epoch, 0 | -1);
         if !is_full {
             return self.continue_session(cx, env, version, client, request);
         }
-        if self.clients.sessions.get(&request.session_id).is_some_and(|session| session.is_usable_by(client)) {
+        if self.client_fetches.sessions.get(&request.session_id).is_some_and(|session| session.is_usable_by(client)) {
             self.drop_session(request.session_id);
         }
         if request.session_epoch < 0 || request.topics.iter().all(|topic| topic.partitions.is_empty()) {
-            return Ok(FetchSource::Request(FetchSet::from_request(request)));
+            return Ok(FetchContext::Request(FetchPartitionSet::from_request(request)));
         }
         let mut session = FetchSession {
             owner: client.cloned(),
@@ -362,15 +362,15 @@ impl ReplicaManager {
             last_used: cx.now,
             by_key: BTreeMap::new(),
             parked: None,
-            set: FetchSet::default(),
+            set: FetchPartitionSet::default(),
         };
         session.update(request);
-        match self.clients.add(cx.rng, cx.now, env.config.fetch_session_slots, session) {
+        match self.client_fetches.add(cx.rng, cx.now, env.config.fetch_session_slots, session) {
             Some((id, removed)) => {
                 self.unwatch_all(&removed);
-                Ok(FetchSource::Session { id, is_full: true })
+                Ok(FetchContext::Session { id, is_full: true })
             }
-            None => Ok(FetchSource::Request(FetchSet::from_request(request))),
+            None => Ok(FetchContext::Request(FetchPartitionSet::from_request(request))),
         }
     }
 
@@ -381,9 +381,9 @@ impl ReplicaManager {
         version: i16,
         client: Option<&Arc<ClientIdentity>>,
         request: &FetchRequest,
-    ) -> Result<FetchSource, ErrorCode> {
+    ) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
-        let session = self.clients.session_mut(id).filter(|session| session.is_usable_by(client));
+        let session = self.client_fetches.session_mut(id).filter(|session| session.is_usable_by(client));
         let session = session.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if session.next_epoch != request.session_epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
@@ -394,7 +394,7 @@ impl ReplicaManager {
         if let Some(earlier) = session.parked.take() {
             self.finish_client_fetch(cx, env, earlier);
         }
-        let session = self.clients.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let session = self.client_fetches.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         session.next_epoch = session.next_epoch.checked_add(1).unwrap_or(1);
         if client.is_some() {
             session.mark_if_acls_changed(&env.image.access);
@@ -404,22 +404,22 @@ impl ReplicaManager {
                 replica.readers.remove(&PartitionWatcher::Session(id, slot));
             }
         }
-        self.clients.mark_used(id, cx.now);
-        if self.clients.session_mut(id).is_some_and(|session| session.set.is_empty()) {
+        self.client_fetches.mark_used(id, cx.now);
+        if self.client_fetches.session_mut(id).is_some_and(|session| session.set.is_empty()) {
             self.drop_session(id);
-            return Ok(FetchSource::Request(FetchSet::default()));
+            return Ok(FetchContext::Request(FetchPartitionSet::default()));
         }
-        Ok(FetchSource::Session { id, is_full: false })
+        Ok(FetchContext::Session { id, is_full: false })
     }
 
     fn drop_session(&mut self, id: i32) {
-        let watchers = self.clients.watchers_of(id);
+        let watchers = self.client_fetches.watchers_of(id);
         self.unwatch_session(&watchers, id);
-        self.clients.remove(id);
+        self.client_fetches.remove(id);
     }
 
     fn unwatch_session(&mut self, readers: &[PartitionWatcher], id: i32) {
-        let Some(session) = self.clients.sessions.get(&id) else { return };
+        let Some(session) = self.client_fetches.sessions.get(&id) else { return };
         for reader in readers {
             let PartitionWatcher::Session(_, slot) = reader else { continue };
             let watched = session.set.slot(*slot).and_then(|slot| slot.watched);
@@ -441,38 +441,38 @@ impl ReplicaManager {
     }
 
     /// A partition has changed: marks it for its readers.
-    pub(crate) fn touch_readers(&mut self, id: PartitionId) {
+    pub(crate) fn notify_readers(&mut self, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
         for reader in &replica.readers {
             match *reader {
                 PartitionWatcher::Parked(parked) => {
-                    self.clients.touched.insert(parked);
+                    self.client_fetches.touched.insert(parked);
                 }
                 PartitionWatcher::Shares => {
                     self.share_changes.insert(id);
                 }
                 PartitionWatcher::Session(session, slot) => {
-                    let Some(session) = self.clients.sessions.get_mut(&session) else { continue };
+                    let Some(session) = self.client_fetches.sessions.get_mut(&session) else { continue };
                     session.set.dirty.insert(slot);
-                    self.clients.touched.extend(session.parked);
+                    self.client_fetches.touched.extend(session.parked);
                 }
             }
         }
     }
 
     /// Makes a fetch wait until it is touched or times out.
-    pub(crate) fn park_fetch(&mut self, fetch: ParkedFetch) {
-        self.clients.last_parked += 1;
-        let parked = self.clients.last_parked;
+    pub(crate) fn park_fetch(&mut self, fetch: ParkedClientFetch) {
+        self.client_fetches.last_parked += 1;
+        let parked = self.client_fetches.last_parked;
         self.timers.set(fetch.deadline, ReplicaTimer::ClientFetch(parked));
-        self.clients.by_connection.insert((fetch.connection, parked));
+        self.client_fetches.by_connection.insert((fetch.connection, parked));
         match &fetch.source {
-            FetchSource::Session { id, .. } => {
-                let session = self.clients.session_mut(*id).expect("the session was just looked at");
+            FetchContext::Session { id, .. } => {
+                let session = self.client_fetches.session_mut(*id).expect("the session was just checked");
                 session.parked = Some(parked);
             }
-            FetchSource::Request(set) => {
-                for slot in set.all() {
+            FetchContext::Request(set) => {
+                for slot in set.all_slots() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                         replica.readers.insert(PartitionWatcher::Parked(parked));
@@ -480,21 +480,21 @@ impl ReplicaManager {
                 }
             }
         }
-        self.clients.parked.insert(parked, fetch);
+        self.client_fetches.parked.insert(parked, fetch);
     }
 
-    fn take_parked_fetch(&mut self, parked: u64) -> Option<ParkedFetch> {
-        let fetch = self.clients.parked.remove(&parked)?;
+    fn take_parked_fetch(&mut self, parked: u64) -> Option<ParkedClientFetch> {
+        let fetch = self.client_fetches.parked.remove(&parked)?;
         self.timers.cancel(fetch.deadline, ReplicaTimer::ClientFetch(parked));
-        self.clients.by_connection.remove(&(fetch.connection, parked));
+        self.client_fetches.by_connection.remove(&(fetch.connection, parked));
         match &fetch.source {
-            FetchSource::Session { id, .. } => {
-                if let Some(session) = self.clients.session_mut(*id) {
+            FetchContext::Session { id, .. } => {
+                if let Some(session) = self.client_fetches.session_mut(*id) {
                     session.parked = None;
                 }
             }
-            FetchSource::Request(set) => {
-                for slot in set.all() {
+            FetchContext::Request(set) => {
+                for slot in set.all_slots() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                         replica.readers.remove(&PartitionWatcher::Parked(parked));
@@ -507,7 +507,7 @@ impl ReplicaManager {
 
     /// Answers the touched fetches that are now complete.
     pub(super) fn serve_touched_clients(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        while let Some(parked) = self.clients.touched.pop_first() {
+        while let Some(parked) = self.client_fetches.touched.pop_first() {
             if let Some(fetch) = self.take_parked_fetch(parked) {
                 self.try_complete_fetch(cx, env, fetch, false);
             }
@@ -528,7 +528,7 @@ impl ReplicaManager {
     /// A client has disconnected.
     pub(super) fn cancel_fetches_of(&mut self, connection: ConnectionId) {
         let range = (connection, 0)..=(connection, u64::MAX);
-        let parked: Vec<u64> = self.clients.by_connection.range(range).map(|(_, parked)| *parked).collect();
+        let parked: Vec<u64> = self.client_fetches.by_connection.range(range).map(|(_, parked)| *parked).collect();
         for parked in parked {
             self.take_parked_fetch(parked);
         }

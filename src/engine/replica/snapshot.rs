@@ -1,10 +1,11 @@
 //! The state of the replicas for snapshots.
 
 use super::ReplicaManager;
-use super::partition::Role;
-use crate::io::{Ctx, LogRead};
+use super::partition::ReplicaRoleState;
+use crate::io::{Ctx, LogReader};
 use crate::observe::{
-    BatchSummary, LeaderLog, LogDetail, LogRange, ProducerDetail, ReplicaRole, ReplicaSnapshot, SnapshotScope,
+    BatchSummary, LeaderLogRef, LogDetail, PartitionOffsetRange, ProducerDetail, ReplicaRole, ReplicaSnapshot,
+    SnapshotScope,
 };
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
@@ -22,13 +23,13 @@ impl ReplicaManager {
     /// The state of all replicas within a scope.
     pub fn snapshot(&self, scope: &SnapshotScope) -> Vec<ReplicaSnapshot> {
         match &scope.partitions {
-            None => self.partitions.keys().filter_map(|id| self.snapshot_of(*id)).collect(),
-            Some(requested) => requested.iter().filter_map(|id| self.snapshot_of(*id)).collect(),
+            None => self.partitions.keys().filter_map(|id| self.replica_snapshot(*id)).collect(),
+            Some(requested) => requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect(),
         }
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub fn log_detail(&self, range: LogRange, read: &dyn LogRead) -> Option<LogDetail> {
+    pub fn log_detail(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<LogDetail> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
@@ -67,19 +68,19 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLog> {
+    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogRef> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
-        Some(LeaderLog { log: log.id(), leader_epoch, clean_end: log.clean_end() })
+        Some(LeaderLogRef { log: log.id(), leader_epoch, clean_end: log.clean_end() })
     }
 
-    fn snapshot_of(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
+    fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
         let replica = self.partitions.get(&id)?;
         let role = match (&replica.role, replica.leader) {
-            (Role::Leader(_), _) => ReplicaRole::Leader,
-            (Role::Follower, Some(_)) => ReplicaRole::Follower,
-            (Role::Follower, None) | (Role::Idle, _) => ReplicaRole::Idle,
+            (ReplicaRoleState::Leader(_), _) => ReplicaRole::Leader,
+            (ReplicaRoleState::Follower, Some(_)) => ReplicaRole::Follower,
+            (ReplicaRoleState::Follower, None) | (ReplicaRoleState::Idle, _) => ReplicaRole::Idle,
         };
         let leader = replica.as_leader();
         Some(ReplicaSnapshot {
@@ -102,14 +103,14 @@ impl ReplicaManager {
     /// Moves a leader's log start, and notifies its followers and readers.
     pub(crate) fn move_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        if replica.log.trim(cx, offset) {
+        if replica.log.advance_start_offset(cx, offset) {
             self.on_log_start_moved(cx, id);
         }
     }
 
     pub(super) fn on_log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
         self.record_write(cx, id);
-        self.touch_readers(id);
+        self.notify_readers(id);
         self.notify_log_start(cx, id);
     }
 }

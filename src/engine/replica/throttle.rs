@@ -14,13 +14,13 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 /// When the broker may send to throttled replicas again.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ReplicationThrottle {
-    free_at: Instant,
+    throttled_until: Instant,
 }
 
 impl ReplicationThrottle {
     fn charge(&mut self, now: Instant, bytes: usize, rate: u64) {
-        let takes_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
-        self.free_at = self.free_at.max(now).plus_millis(takes_ms);
+        let duration_ms = (bytes as u64).saturating_mul(1_000) / rate.max(1);
+        self.throttled_until = self.throttled_until.max(now).plus_millis(duration_ms);
     }
 }
 
@@ -36,11 +36,11 @@ impl ReplicaManager {
 
     /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again later.
     pub(super) fn is_quota_exceeded(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
-        let is_quota_exceeded = self.throttle.free_at > cx.now;
-        if is_quota_exceeded {
-            self.timers.set(self.throttle.free_at, ReplicaTimer::Throttle(follower));
+        let is_exceeded = self.throttle.throttled_until > cx.now;
+        if is_exceeded {
+            self.timers.set(self.throttle.throttled_until, ReplicaTimer::Throttle(follower));
         }
-        is_quota_exceeded
+        is_exceeded
     }
 
     /// Counts bytes sent to a throttled replica.
@@ -57,10 +57,10 @@ mod tests {
     fn bytes_above_the_rate_delay_the_next_response() {
         let (mut throttle, at) = (ReplicationThrottle::default(), Instant::from_millis);
         throttle.charge(at(5_000), 1_000, 1_000);
-        assert_eq!(throttle.free_at, at(6_000));
+        assert_eq!(throttle.throttled_until, at(6_000));
         throttle.charge(at(5_500), 500, 1_000);
-        assert_eq!(throttle.free_at, at(6_500), "for all together");
+        assert_eq!(throttle.throttled_until, at(6_500), "for all together");
         throttle.charge(at(9_000), 10, 1_000);
-        assert_eq!(throttle.free_at, at(9_010), "what was not used is not saved");
+        assert_eq!(throttle.throttled_until, at(9_010), "what was not used is not saved");
     }
 }

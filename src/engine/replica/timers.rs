@@ -69,11 +69,11 @@ impl ReplicaTimer {
 
 /// All timers that are set.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReplicaTimers {
+pub(crate) struct ReplicaTimerQueue {
     set: BTreeSet<(Instant, ReplicaTimer)>,
 }
 
-impl ReplicaTimers {
+impl ReplicaTimerQueue {
     pub fn set(&mut self, at: Instant, timer: ReplicaTimer) {
         self.set.insert((at, timer));
     }

@@ -6,8 +6,8 @@
 //!
 //! Guards are not stored: a leader that dies has sent no response yet.
 
-use super::partition::{Replica, VerificationState};
-use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
+use super::partition::{Replica, VerificationStateEntry};
+use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
 use crate::controller::record::ConfigResource;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 const ENABLE_CONFIG: &str = "transaction.partition.verification.enable";
 /// From this version on Produce adds partitions to the transaction.
-pub(crate) const PRODUCE_ADDS_FROM: i16 = 12;
+pub(crate) const PRODUCE_TXN_V2_VERSION: i16 = 12;
 
 /// Identifies one verification. The first record of a transaction is accepted only with the guard that was created
 /// before the request to its coordinator.
@@ -32,7 +32,7 @@ pub(crate) struct VerificationGuard {
 }
 
 /// The coordinators' results for partitions, with the guards from before the requests.
-pub(crate) type VerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
+pub(crate) type TxnVerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaEnv) -> bool {
@@ -53,7 +53,7 @@ impl Replica {
         let known = open.filter(|open| open.epoch == epoch);
         let number = known.map_or(self.guards.last + 1, |open| open.number);
         self.guards.last = self.guards.last.max(number);
-        self.guards.open.insert(producer_id, VerificationState { epoch, number, round: self.guards.round });
+        self.guards.open.insert(producer_id, VerificationStateEntry { epoch, number, round: self.guards.round });
         VerificationGuard { number, leader_epoch: self.leader_epoch, adds_partitions }
     }
 
@@ -114,9 +114,9 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         version: i16,
         request: &ProduceRequest,
-    ) -> Option<VerificationRequest> {
+    ) -> Option<TxnVerificationRequest> {
         let id = request.transactional_id.as_ref()?;
-        let adds_partitions = version >= PRODUCE_ADDS_FROM;
+        let adds_partitions = version >= PRODUCE_TXN_V2_VERSION;
         // Requests that add partitions always need it.
         if !adds_partitions && !is_enabled(env) {
             return None;
@@ -132,7 +132,7 @@ impl ReplicaManager {
                 if !header.is_transactional() {
                     continue;
                 }
-                let found = topic_id.and_then(|_| self.find_replica(env, partition, -1, ReplicaAccess::Leader));
+                let found = topic_id.and_then(|_| self.find_replica(env, partition, -1, RequiredReplicaRole::Leader));
                 if let Err(error) = found {
                     // This broker may become the leader before the response, but has not verified this partition.
                     refused.push((topic.name.clone(), partition, error));
@@ -151,12 +151,12 @@ impl ReplicaManager {
             }
         }
         let producer = producer.filter(|_| !partitions.is_empty())?;
-        Some(VerificationRequest { id: Arc::from(id.as_str()), producer, adds_partitions, partitions, refused })
+        Some(TxnVerificationRequest { id: Arc::from(id.as_str()), producer, adds_partitions, partitions, refused })
     }
 
     /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
     /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
-    pub(crate) fn renew_guards(&mut self, request: &mut VerificationRequest) {
+    pub(crate) fn renew_guards(&mut self, request: &mut TxnVerificationRequest) {
         for (_, id, guard) in &mut request.partitions {
             if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
                 *guard = replica.begin_verification(request.producer, request.adds_partitions);
@@ -173,8 +173,10 @@ impl ReplicaManager {
         transactional_id: &str,
         producer: (i64, i16),
         adds_partitions: bool,
-    ) -> Option<VerificationRequest> {
-        if (!adds_partitions && !is_enabled(env)) || self.find_replica(env, id, -1, ReplicaAccess::Leader).is_err() {
+    ) -> Option<TxnVerificationRequest> {
+        if (!adds_partitions && !is_enabled(env))
+            || self.find_replica(env, id, -1, RequiredReplicaRole::Leader).is_err()
+        {
             return None;
         }
         let replica = self.replica_mut(id).expect("just found");
@@ -184,7 +186,7 @@ impl ReplicaManager {
         let guard = replica.begin_verification(producer, adds_partitions);
         let partitions = vec![((Arc::clone(&replica.topic), id.partition), id, guard)];
         self.touch_log(id);
-        Some(VerificationRequest {
+        Some(TxnVerificationRequest {
             id: Arc::from(transactional_id),
             producer,
             adds_partitions,
@@ -204,7 +206,7 @@ pub(super) fn produce_error_code(error: ErrorCode, version: i16) -> ErrorCode {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         // Versions before 11 do not know it.
         ErrorCode::TransactionAbortable if version < 11 => ErrorCode::InvalidTxnState,
-        ErrorCode::ConcurrentTransactions if version >= PRODUCE_ADDS_FROM => error,
+        ErrorCode::ConcurrentTransactions if version >= PRODUCE_TXN_V2_VERSION => error,
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
         | ErrorCode::CoordinatorLoadInProgress
@@ -216,7 +218,7 @@ pub(super) fn produce_error_code(error: ErrorCode, version: i16) -> ErrorCode {
 
 /// The verification that a request needs before it is handled.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct VerificationRequest {
+pub(crate) struct TxnVerificationRequest {
     /// The transactional id.
     pub id: Arc<str>,
     /// Producer and epoch.

@@ -3,7 +3,7 @@
 //!
 //! Invariant: the high watermark never decreases here. Only a truncation below it lowers it (`follower.rs`).
 
-use super::partition::Role;
+use super::partition::ReplicaRoleState;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
@@ -17,18 +17,18 @@ impl ReplicaManager {
     /// or time.
     pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let Role::Leader(leader) = &mut replica.role else { return };
-        let rule = Self::isr_context(env, &replica.config, cx.now);
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+        let context = Self::isr_context(env, &replica.config, cx.now);
         let (persisted, end) = (replica.log.persisted_end(), replica.log.end_offset());
-        let target = leader.high_watermark(persisted, end, &rule);
+        let target = leader.high_watermark(persisted, end, &context);
         let Some(offset) = target.filter(|offset| *offset > replica.high_watermark) else { return };
         replica.high_watermark = offset;
         leader.stalled_since = (offset < end).then_some(cx.now);
         for (follower, progress) in &leader.followers {
-            let Some(peer) = self.peers.get_mut(follower) else { continue };
+            let Some(peer) = self.follower_sessions.get_mut(follower) else { continue };
             peer.mark_changed(id);
             if progress.needs_high_watermark(cx.now, offset) && peer.mark_urgent(id) {
-                self.touched_peers.insert(*follower);
+                self.touched_followers.insert(*follower);
             }
         }
         if replica.is_internal {
@@ -37,7 +37,7 @@ impl ReplicaManager {
         let leader_epoch = replica.leader_epoch;
         cx.emit(EventKind::HighWatermark { partition: id, leader_epoch, offset });
         self.on_high_watermark_moved(cx.now, id);
-        self.touch_readers(id);
+        self.notify_readers(id);
         self.complete_replicated_waits(cx, env, id);
     }
 
@@ -47,7 +47,7 @@ impl ReplicaManager {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
-            let Role::Leader(leader) = &mut replica.role else { return };
+            let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
             let due = leader.waits_replicated.first().copied().filter(|wait| wait.offset <= high_watermark);
             let Some(wait) = due else { return };
             leader.waits_replicated.pop_first();
@@ -62,7 +62,7 @@ impl ReplicaManager {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
-            let Role::Leader(leader) = &mut replica.role else { return };
+            let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
             let due = leader.waits_persisted.first().copied().filter(|wait| wait.offset <= persisted);
             let Some(wait) = due else { return };
             leader.waits_persisted.pop_first();
@@ -75,7 +75,7 @@ impl ReplicaManager {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let own_start = replica.log.start_offset();
-            let Role::Leader(leader) = &mut replica.role else { return };
+            let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
             if leader.waits_deleted.is_empty() {
                 return;
             }
@@ -92,10 +92,10 @@ impl ReplicaManager {
     pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId, old_end: i64) {
         self.record_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
-        let Role::Leader(leader) = &mut replica.role else { return };
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         leader.stalled_since.get_or_insert(cx.now);
         for (follower, progress) in &mut leader.followers {
-            let peer = self.peers.get_mut(follower);
+            let peer = self.follower_sessions.get_mut(follower);
             progress.before_append(old_end, peer.as_ref().map(|peer| peer.last_fetch_at));
             let Some(peer) = peer else { continue };
             let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
@@ -103,19 +103,19 @@ impl ReplicaManager {
                 false => peer.mark_ready(id),
             };
             if should_respond {
-                self.touched_peers.insert(*follower);
+                self.touched_followers.insert(*follower);
             }
         }
-        self.arm_lag_check(cx, env, id);
+        self.schedule_lag_check(cx, env, id);
     }
 
     /// Sets the timer for the next check of a partition's followers, unless it is set early enough.
-    pub(crate) fn arm_lag_check(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn schedule_lag_check(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
-        let Role::Leader(leader) = &mut replica.role else { return };
-        let rule = Self::isr_context(env, &replica.config, cx.now);
-        let next = leader.next_lag_check(end, &rule);
+        let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
+        let context = Self::isr_context(env, &replica.config, cx.now);
+        let next = leader.next_lag_check(end, &context);
         if let Some(at) = next.filter(|at| leader.lag_check_at.is_none_or(|set| *at < set)) {
             leader.lag_check_at = Some(at);
             self.timers.set(at, ReplicaTimer::Lag(id));

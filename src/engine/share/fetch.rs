@@ -7,11 +7,11 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::log::AbortedTransaction;
 use crate::mutant::Mutant;
-use crate::replica::{ReplicaAccess, ReplicaManager};
+use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
-use crate::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchRange};
-use crate::share::leader::{MemberKey, SharePartitionManager};
-use crate::share::partition::SharePartitionState;
+use crate::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchOffsetRange};
+use crate::share::leader::{ShareMemberKey, SharePartitionManager};
+use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
 use crate::share::settings::{ShareGroupConfig, share_group_config};
 use crate::time::Instant;
@@ -21,13 +21,13 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The result of reading a partition for a member.
-enum ReadOutcome {
+enum ShareReadOutcome {
     /// It cannot be read on this broker.
     Error(ErrorCode),
     /// No records yet.
     Empty,
     /// Batches with records that can be delivered.
-    Batches(Vec<Batch>, Vec<BatchRange>),
+    Batches(Vec<Batch>, Vec<BatchOffsetRange>),
 }
 
 impl SharePartitionManager {
@@ -36,7 +36,7 @@ impl SharePartitionManager {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        member: &MemberKey,
+        member: &ShareMemberKey,
         limits: &ShareFetchLimits,
         number: u64,
         is_last: bool,
@@ -52,14 +52,14 @@ impl SharePartitionManager {
             }
             let outcome = match self.requests[&number].may_read(context, *id) {
                 true => self.read_partition(cx, context, &key, &member.1, left, &settings),
-                false => ReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
+                false => ShareReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
             match outcome {
-                ReadOutcome::Error(error) => {
+                ShareReadOutcome::Error(error) => {
                     results.push(ShareFetchResult { id: *id, error, records: Bytes::new(), acquired: Vec::new() });
                 }
-                ReadOutcome::Empty => {}
-                ReadOutcome::Batches(found, ranges) => {
+                ShareReadOutcome::Empty => {}
+                ShareReadOutcome::Batches(found, ranges) => {
                     bytes += found.iter().map(Batch::size).sum::<usize>();
                     batches.push((key, found, ranges));
                 }
@@ -90,7 +90,7 @@ impl SharePartitionManager {
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
             let acquired = partition.in_flight.acquire(&ranges, &request);
             left -= acquired.iter().map(|acquired| acquired.last + 1 - acquired.first).sum::<i64>();
-            self.arm_lock_timer(&key);
+            self.schedule_lock_timer(&key);
             let records = acquired_batches(&found, &acquired);
             context.replicas.count_bytes_out(records.len());
             results.push(ShareFetchResult { id: key.partition, error: ErrorCode::None, records, acquired });
@@ -106,41 +106,43 @@ impl SharePartitionManager {
         member: &Arc<str>,
         max_bytes: usize,
         settings: &ShareGroupConfig,
-    ) -> ReadOutcome {
-        let leader_epoch = match context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) {
-            Ok(replica) => replica.leader_epoch,
-            Err(error) => return ReadOutcome::Error(error),
-        };
+    ) -> ShareReadOutcome {
+        let leader_epoch =
+            match context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
+                Ok(replica) => replica.leader_epoch,
+                Err(error) => return ShareReadOutcome::Error(error),
+            };
         let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {
-            SharePartitionState::Loading | SharePartitionState::Initializing => return ReadOutcome::Empty,
-            SharePartitionState::Failed(error) => {
+            SharePartitionPhase::Loading | SharePartitionPhase::Initializing => return ShareReadOutcome::Empty,
+            SharePartitionPhase::Failed(error) => {
                 self.partitions.remove(key);
-                return ReadOutcome::Error(error);
+                return ShareReadOutcome::Error(error);
             }
-            SharePartitionState::Active => {}
+            SharePartitionPhase::Active => {}
         }
-        let Ok(replica) = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) else {
-            return ReadOutcome::Empty;
+        let Ok(replica) = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
+        else {
+            return ShareReadOutcome::Empty;
         };
         if cx.has_mutant(Mutant::ShareLocksIgnored) {
-            partition.in_flight.expire(Instant(u64::MAX), i16::MAX);
+            partition.in_flight.expire_locks(Instant(u64::MAX), i16::MAX);
         }
-        let start = partition.in_flight.start();
+        let start = partition.in_flight.start_offset();
         partition.in_flight.advance_start(replica.log.start_offset());
         let limit = replica.readable_end(settings.read_committed);
         let outcome = loop {
             let from = partition.in_flight.next_available();
-            let is_new = from == partition.in_flight.end();
+            let is_new = from == partition.in_flight.end_offset();
             if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
-                break ReadOutcome::Empty;
+                break ShareReadOutcome::Empty;
             }
-            let found = match replica.log.read(cx.log(), from, max_bytes, limit) {
-                Ok(found) => found,
-                Err(error) => break ReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
+            let results = match replica.log.read(cx.log(), from, max_bytes, limit) {
+                Ok(results) => results,
+                Err(error) => break ShareReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
             };
-            let Some(last) = found.last() else {
+            let Some(last) = results.last() else {
                 partition.in_flight.skip_to(limit);
                 continue;
             };
@@ -149,13 +151,13 @@ impl SharePartitionManager {
                 true => replica.log.aborted_transactions(from, end),
                 false => Vec::new(),
             };
-            let ranges: Vec<BatchRange> = found.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
+            let ranges: Vec<BatchOffsetRange> = results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
             if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
-                break ReadOutcome::Batches(found, ranges);
+                break ShareReadOutcome::Batches(results, ranges);
             }
             partition.in_flight.skip_to(end);
         };
-        if partition.in_flight.start() != start {
+        if partition.in_flight.start_offset() != start {
             // The coordinator reports the lag of the group, so it has to get the new start.
             partition.is_dirty = true;
             self.write_state(key);
@@ -165,13 +167,13 @@ impl SharePartitionManager {
 }
 
 /// A batch as members see it: markers and records of aborted transactions are hidden.
-fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> BatchRange {
+fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> BatchOffsetRange {
     let header = &batch.header;
     let is_aborted = |of: &AbortedTransaction| {
         of.producer_id == header.producer_id && (of.first_offset..=of.last_offset).contains(&header.base_offset)
     };
     let is_hidden = header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
-    BatchRange { first: header.base_offset, last: header.last_offset(), is_hidden }
+    BatchOffsetRange { first: header.base_offset, last: header.last_offset(), is_hidden }
 }
 
 /// The batches with the records that a member has acquired, one after another.

@@ -8,7 +8,7 @@
 
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::share_state::{DeliveryState, StateBatch};
+use kafkarium_protocol::share_state::{DeliveryState, ShareStateBatch};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct AcquisitionLock {
 
 /// The state of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RecordState {
+pub enum InFlightState {
     /// It can be delivered to a member.
     Available,
     /// A member has acquired it.
@@ -41,33 +41,33 @@ pub enum RecordState {
     Archived,
 }
 
-impl RecordState {
-    fn from_delivery(delivery: DeliveryState) -> RecordState {
+impl InFlightState {
+    fn from_delivery(delivery: DeliveryState) -> InFlightState {
         match delivery {
-            DeliveryState::Available => RecordState::Available,
-            DeliveryState::Acknowledged => RecordState::Acknowledged,
-            DeliveryState::Archived => RecordState::Archived,
+            DeliveryState::Available => InFlightState::Available,
+            DeliveryState::Acknowledged => InFlightState::Acknowledged,
+            DeliveryState::Archived => InFlightState::Archived,
         }
     }
 
     fn is_done(&self) -> bool {
-        matches!(self, RecordState::Acknowledged | RecordState::Archived)
+        matches!(self, InFlightState::Acknowledged | InFlightState::Archived)
     }
 }
 
 /// Adjacent records with the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OffsetRange {
+pub struct InFlightRange {
     pub last: i64,
     /// Their state.
-    pub state: RecordState,
+    pub state: InFlightState,
     /// The delivery count, with the current delivery.
     pub delivery_count: i16,
 }
 
 /// A batch in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchRange {
+pub struct BatchOffsetRange {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -82,7 +82,7 @@ pub struct AcquireRequest {
     pub lock: AcquisitionLock,
     /// The maximum number of records.
     pub max_records: i64,
-    /// Whether `most` is a strict limit; otherwise the last batch is delivered completely.
+    /// Whether `max_records` is a strict limit; otherwise the last batch is delivered completely.
     pub is_strict: bool,
     /// The maximum number of records in flight; above it no new ones are delivered.
     pub max_locks: i64,
@@ -127,14 +127,14 @@ pub struct AcknowledgeParams {
 
 /// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FinishedCounts {
+pub struct FinishedRecordCounts {
     /// Members have accepted them.
     pub acknowledged: u64,
     /// Members have rejected them, or they were delivered too often.
     pub archived: u64,
 }
 
-impl FinishedCounts {
+impl FinishedRecordCounts {
     fn add(&mut self, delivery: DeliveryState, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
         match delivery {
@@ -148,58 +148,63 @@ impl FinishedCounts {
 /// The records of a share partition between its start offset and its end offset, with their delivery states.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InFlightRecords {
-    start: i64,
-    end: i64,
-    ranges: BTreeMap<i64, OffsetRange>,
-    finished: FinishedCounts,
+    start_offset: i64,
+    end_offset: i64,
+    ranges: BTreeMap<i64, InFlightRange>,
+    finished: FinishedRecordCounts,
 }
 
 impl InFlightRecords {
     /// The states for a start offset, without any records after it.
-    pub fn new(start: i64) -> InFlightRecords {
-        InFlightRecords { start, end: start, ranges: BTreeMap::new(), finished: FinishedCounts::default() }
+    pub fn new(start_offset: i64) -> InFlightRecords {
+        InFlightRecords {
+            start_offset,
+            end_offset: start_offset,
+            ranges: BTreeMap::new(),
+            finished: FinishedRecordCounts::default(),
+        }
     }
 
     /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
-    pub fn load(start: i64, batches: &[StateBatch], log_end: i64) -> InFlightRecords {
+    pub fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> InFlightRecords {
         let mut records = InFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
-            let first = batch.first.max(records.end);
-            records.extend(first - 1, RecordState::Available, 0);
+            let first = batch.first.max(records.end_offset);
+            records.extend(first - 1, InFlightState::Available, 0);
             // A delivery count of 0 means that these offsets were never visible to members.
             if batch.count > 0 {
                 records.finished.add(batch.state, batch.last.min(log_end - 1) + 1 - first);
             }
-            records.extend(batch.last.min(log_end - 1), RecordState::from_delivery(batch.state), batch.count);
+            records.extend(batch.last.min(log_end - 1), InFlightState::from_delivery(batch.state), batch.count);
         }
         records.merge_ranges();
         records
     }
 
     /// The first unfinished record.
-    pub fn start(&self) -> i64 {
-        self.start
+    pub fn start_offset(&self) -> i64 {
+        self.start_offset
     }
 
     /// The offset after the last record with a state.
-    pub fn end(&self) -> i64 {
-        self.end
+    pub fn end_offset(&self) -> i64 {
+        self.end_offset
     }
 
     /// How many records are finished.
-    pub fn finished(&self) -> FinishedCounts {
+    pub fn finished(&self) -> FinishedRecordCounts {
         self.finished
     }
 
     /// All ranges, each with its first offset.
-    pub fn ranges(&self) -> impl Iterator<Item = (i64, &OffsetRange)> {
+    pub fn ranges(&self) -> impl Iterator<Item = (i64, &InFlightRange)> {
         self.ranges.iter().map(|(first, range)| (*first, range))
     }
 
     /// The next record that can be delivered, if it exists.
     pub fn next_available(&self) -> i64 {
-        let available = self.ranges().find(|(_, range)| range.state == RecordState::Available);
-        available.map_or(self.end, |(first, _)| first)
+        let available = self.ranges().find(|(_, range)| range.state == InFlightState::Available);
+        available.map_or(self.end_offset, |(first, _)| first)
     }
 
     /// How many records are in flight or wait for another delivery.
@@ -209,14 +214,16 @@ impl InFlightRecords {
 
     /// Whether a member has acquired a record.
     pub fn has_locks(&self) -> bool {
-        self.ranges.values().any(|of| matches!(of.state, RecordState::Acquired(_) | RecordState::Acknowledging { .. }))
+        self.ranges
+            .values()
+            .any(|of| matches!(of.state, InFlightState::Acquired(_) | InFlightState::Acknowledging { .. }))
     }
 
     /// Adds the records up to an offset, if they have no state yet.
-    fn extend(&mut self, last: i64, state: RecordState, delivery_count: i16) {
-        if last >= self.end {
-            self.ranges.insert(self.end, OffsetRange { last, state, delivery_count });
-            self.end = last + 1;
+    fn extend(&mut self, last: i64, state: InFlightState, delivery_count: i16) {
+        if last >= self.end_offset {
+            self.ranges.insert(self.end_offset, InFlightRange { last, state, delivery_count });
+            self.end_offset = last + 1;
         }
     }
 
@@ -231,7 +238,7 @@ impl InFlightRecords {
     }
 
     /// The ranges within bounds, split there.
-    fn ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut OffsetRange)> {
+    fn ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut InFlightRange)> {
         self.split_at(first);
         self.split_at(last + 1);
         let bounds = first.min(last + 1)..last + 1;
@@ -254,21 +261,21 @@ impl InFlightRecords {
             }
             self.ranges.insert(first, range);
         }
-        self.start = self.ranges.first_key_value().map_or(self.end, |(first, _)| *first);
+        self.start_offset = self.ranges.first_key_value().map_or(self.end_offset, |(first, _)| *first);
     }
 
     /// Archives offsets without records, or without visible ones.
     fn archive_range(&mut self, first: i64, last: i64) {
-        for (_, range) in self.ranges_within(first, last).filter(|(_, of)| of.state == RecordState::Available) {
-            range.state = RecordState::Archived;
+        for (_, range) in self.ranges_within(first, last).filter(|(_, of)| of.state == InFlightState::Available) {
+            range.state = InFlightState::Archived;
         }
-        self.extend(last, RecordState::Archived, 0);
+        self.extend(last, InFlightState::Archived, 0);
     }
 
     /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
     pub fn advance_start(&mut self, log_start: i64) {
-        if self.start < log_start {
-            self.archive_range(self.start, log_start - 1);
+        if self.start_offset < log_start {
+            self.archive_range(self.start_offset, log_start - 1);
             self.merge_ranges();
         }
     }
@@ -280,16 +287,16 @@ impl InFlightRecords {
     }
 
     /// Whether a batch has records that can be delivered.
-    pub fn has_available_in(&self, batch: &BatchRange) -> bool {
-        let is_new = batch.last >= self.end;
+    pub fn has_available_in(&self, batch: &BatchOffsetRange) -> bool {
+        let is_new = batch.last >= self.end_offset;
         let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
-        let is_available = |(_, of): (i64, &OffsetRange)| of.state == RecordState::Available;
+        let is_available = |(_, of): (i64, &InFlightRange)| of.state == InFlightState::Available;
         !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
     /// Acquires records for a member. The batches are all that the log has from [`InFlightRecords::next_available`] up to the last of
     /// them.
-    pub fn acquire(&mut self, batches: &[BatchRange], request: &AcquireRequest) -> Vec<AcquiredRecords> {
+    pub fn acquire(&mut self, batches: &[BatchOffsetRange], request: &AcquireRequest) -> Vec<AcquiredRecords> {
         let (mut at, mut left) = (self.next_available(), request.max_records);
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
@@ -300,23 +307,24 @@ impl InFlightRecords {
             self.archive_range(at, batch.first - 1);
             at = at.max(batch.last + 1);
             if batch.is_hidden {
-                self.archive_range(batch.first.max(self.start), batch.last);
+                self.archive_range(batch.first.max(self.start_offset), batch.last);
                 continue;
             }
-            if batch.last >= self.end {
+            if batch.last >= self.end_offset {
                 if self.unfinished_count() >= request.max_locks {
                     break;
                 }
-                self.extend(batch.last, RecordState::Available, 0);
+                self.extend(batch.last, InFlightState::Available, 0);
             }
             let mut last = batch.last;
             if request.is_strict {
                 last = self.last_offset_within(batch.first, batch.last, left);
             }
-            let available = self.ranges_within(batch.first, last).filter(|(_, of)| of.state == RecordState::Available);
+            let available =
+                self.ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
             for (first, range) in available {
                 range.delivery_count = range.delivery_count.saturating_add(1);
-                range.state = RecordState::Acquired(request.lock.clone());
+                range.state = InFlightState::Acquired(request.lock.clone());
                 left -= range.last + 1 - first;
                 match acquired.last_mut() {
                     Some(before)
@@ -339,7 +347,7 @@ impl InFlightRecords {
     /// The last offset within bounds up to which at most this many records are available.
     fn last_offset_within(&self, first: i64, last: i64, mut max_records: i64) -> i64 {
         for (begin, of) in self.ranges().filter(|(begin, of)| of.last >= first && *begin <= last) {
-            if of.state != RecordState::Available {
+            if of.state != InFlightState::Available {
                 continue;
             }
             let begin = begin.max(first);
@@ -371,34 +379,35 @@ impl InFlightRecords {
             parse_ack_types(one, params.renewed_until.is_some(), &mut runs)?;
         }
         // A repeated acknowledgement of dropped records is valid, because its response may have been lost.
-        let start = self.start;
+        let start = self.start_offset;
         runs.retain_mut(|(first, last, _)| {
             *first = (*first).max(start);
             *first <= *last
         });
-        let is_owned = |of: &OffsetRange| matches!(&of.state, RecordState::Acquired(lock) if *lock.member == *member);
+        let is_owned =
+            |of: &InFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
         for (first, last, _) in &runs {
             let mut covered = self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
-            if *last >= self.end || !covered.all(|(_, of)| is_owned(of)) {
+            if *last >= self.end_offset || !covered.all(|(_, of)| is_owned(of)) {
                 return Err(ErrorCode::InvalidRecordState);
             }
         }
         let mut is_changed = false;
         for (first, last, ack_type) in runs {
             for (_, range) in self.ranges_within(first, last) {
-                let RecordState::Acquired(lock) = &range.state else { continue };
+                let InFlightState::Acquired(lock) = &range.state else { continue };
                 let lock = lock.clone();
                 let into = match ack_type {
                     RENEW => {
                         let until = params.renewed_until.unwrap_or(lock.until);
-                        range.state = RecordState::Acquired(AcquisitionLock { until, ..lock });
+                        range.state = InFlightState::Acquired(AcquisitionLock { until, ..lock });
                         continue;
                     }
                     ACCEPT => DeliveryState::Acknowledged,
                     RELEASE if range.delivery_count < params.delivery_limit => DeliveryState::Available,
                     _ => DeliveryState::Archived,
                 };
-                range.state = RecordState::Acknowledging { lock, into, write };
+                range.state = InFlightState::Acknowledging { lock, into, write };
                 is_changed = true;
             }
         }
@@ -409,15 +418,15 @@ impl InFlightRecords {
     /// A write has ended: its acknowledgements are final, or after a failure the members keep their locks.
     pub fn on_write_done(&mut self, number: u64, is_written: bool) {
         for (first, range) in &mut self.ranges {
-            if let RecordState::Acknowledging { lock, into, write } = &range.state
+            if let InFlightState::Acknowledging { lock, into, write } = &range.state
                 && *write <= number
             {
                 if is_written {
                     self.finished.add(*into, range.last + 1 - first);
                 }
                 range.state = match is_written {
-                    true => RecordState::from_delivery(*into),
-                    false => RecordState::Acquired(lock.clone()),
+                    true => InFlightState::from_delivery(*into),
+                    false => InFlightState::Acquired(lock.clone()),
                 };
             }
         }
@@ -425,12 +434,12 @@ impl InFlightRecords {
     }
 
     /// Releases records whose locks have expired. Returns whether there were any.
-    pub fn expire(&mut self, now: Instant, delivery_limit: i16) -> bool {
+    pub fn expire_locks(&mut self, now: Instant, delivery_limit: i16) -> bool {
         self.release_matching(delivery_limit, |lock| lock.until <= now)
     }
 
     /// Releases the records of a member that is gone. Returns whether it had any.
-    pub fn release(&mut self, member: &str, delivery_limit: i16) -> bool {
+    pub fn release_member(&mut self, member: &str, delivery_limit: i16) -> bool {
         self.release_matching(delivery_limit, |lock| *lock.member == *member)
     }
 
@@ -438,14 +447,14 @@ impl InFlightRecords {
     fn release_matching(&mut self, delivery_limit: i16, is_lost: impl Fn(&AcquisitionLock) -> bool) -> bool {
         let mut is_any = false;
         for (first, range) in &mut self.ranges {
-            if matches!(&range.state, RecordState::Acquired(lock) if is_lost(lock)) {
+            if matches!(&range.state, InFlightState::Acquired(lock) if is_lost(lock)) {
                 let into = if range.delivery_count >= delivery_limit {
                     DeliveryState::Archived
                 } else {
                     DeliveryState::Available
                 };
                 self.finished.add(into, range.last + 1 - first);
-                range.state = RecordState::from_delivery(into);
+                range.state = InFlightState::from_delivery(into);
                 is_any = true;
             }
         }
@@ -457,8 +466,8 @@ impl InFlightRecords {
 
     /// When the next lock expires.
     pub fn next_expiry(&self) -> Option<Instant> {
-        let until = |of: &OffsetRange| match &of.state {
-            RecordState::Acquired(lock) => Some(lock.until),
+        let until = |of: &InFlightRange| match &of.state {
+            InFlightState::Acquired(lock) => Some(lock.until),
             _ => None,
         };
         self.ranges.values().filter_map(until).min()
@@ -466,16 +475,16 @@ impl InFlightRecords {
 
     /// The state to store, with acknowledgements that are being written: the first unfinished record, how many records
     /// after it are finished, and the state of each range. A current delivery does not count.
-    pub fn to_stored(&self) -> (i64, i32, Vec<StateBatch>) {
-        let mut batches: Vec<StateBatch> = Vec::with_capacity(self.ranges.len());
-        let (mut start, mut complete) = (self.end, 0_i64);
+    pub fn to_stored(&self) -> (i64, i32, Vec<ShareStateBatch>) {
+        let mut batches: Vec<ShareStateBatch> = Vec::with_capacity(self.ranges.len());
+        let (mut start, mut complete) = (self.end_offset, 0_i64);
         for (first, range) in self.ranges() {
             let (state, count) = match &range.state {
-                RecordState::Available => (DeliveryState::Available, range.delivery_count),
-                RecordState::Acquired(_) => (DeliveryState::Available, range.delivery_count.saturating_sub(1).max(0)),
-                RecordState::Acknowledging { into, .. } => (*into, range.delivery_count),
-                RecordState::Acknowledged => (DeliveryState::Acknowledged, range.delivery_count),
-                RecordState::Archived => (DeliveryState::Archived, range.delivery_count),
+                InFlightState::Available => (DeliveryState::Available, range.delivery_count),
+                InFlightState::Acquired(_) => (DeliveryState::Available, range.delivery_count.saturating_sub(1).max(0)),
+                InFlightState::Acknowledging { into, .. } => (*into, range.delivery_count),
+                InFlightState::Acknowledged => (DeliveryState::Acknowledged, range.delivery_count),
+                InFlightState::Archived => (DeliveryState::Archived, range.delivery_count),
             };
             let is_done = state != DeliveryState::Available;
             if batches.is_empty() && is_done {
@@ -487,7 +496,7 @@ impl InFlightRecords {
             }
             match batches.last_mut() {
                 Some(before) if (before.state, before.count) == (state, count) => before.last = range.last,
-                _ => batches.push(StateBatch { first, last: range.last, state, count }),
+                _ => batches.push(ShareStateBatch { first, last: range.last, state, count }),
             }
         }
         (start, i32::try_from(complete).unwrap_or(i32::MAX), batches)
@@ -542,8 +551,8 @@ mod tests {
         AcquireRequest { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
     }
 
-    fn batch(first: i64, last: i64) -> BatchRange {
-        BatchRange { first, last, is_hidden: false }
+    fn batch(first: i64, last: i64) -> BatchOffsetRange {
+        BatchOffsetRange { first, last, is_hidden: false }
     }
 
     fn acks(first: i64, last: i64, types: &[i8]) -> Vec<AcknowledgementBatch> {
@@ -563,12 +572,16 @@ mod tests {
         assert_eq!(records.acquire(&log[1..], &request("b", 1)), [acquired(5, 9, 1)], "whole batches");
         assert_eq!(records.acknowledge("b", &acks(0, 0, &[1]), 1, PARAMS), Err(ErrorCode::InvalidRecordState));
         assert_eq!(records.acknowledge("a", &acks(0, 4, &[1, 2, 1, 3, 2]), 1, PARAMS), Ok(true));
-        assert_eq!((records.next_available(), records.start()), (10, 0), "it is not written yet");
+        assert_eq!((records.next_available(), records.start_offset()), (10, 0), "it is not written yet");
         records.on_write_done(1, true);
-        assert_eq!((records.next_available(), records.start()), (1, 1));
-        assert_eq!(records.finished(), FinishedCounts { acknowledged: 2, archived: 1 });
+        assert_eq!((records.next_available(), records.start_offset()), (1, 1));
+        assert_eq!(records.finished(), FinishedRecordCounts { acknowledged: 2, archived: 1 });
         assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
-        assert_eq!(records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS), Ok(false), "said again, and done with");
+        assert_eq!(
+            records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
+            Ok(false),
+            "a repeated acknowledgement of a finished record"
+        );
         assert_eq!(records.acknowledge("a", &acks(2, 2, &[1]), 2, PARAMS), Err(ErrorCode::InvalidRecordState));
     }
 
@@ -590,7 +603,7 @@ mod tests {
         assert_eq!(records.to_stored(), (5, 0, Vec::new()));
         records.on_write_done(1, false);
         assert_eq!(records.to_stored().0, 0);
-        assert!(!records.expire(at(99), 3) && records.expire(at(100), 3));
+        assert!(!records.expire_locks(at(99), 3) && records.expire_locks(at(100), 3));
         assert_eq!(records.acquire(&[batch(0, 4)], &request("b", 5)), [acquired(0, 4, 2)]);
     }
 
@@ -601,21 +614,21 @@ mod tests {
             assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
             assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
             records.on_write_done(1, true);
-            let is_lost = if count == 2 { records.expire(at(100), 3) } else { records.release("a", 3) };
-            assert!(is_lost && !records.release("a", 3));
+            let is_lost = if count == 2 { records.expire_locks(at(100), 3) } else { records.release_member("a", 3) };
+            assert!(is_lost && !records.release_member("a", 3));
         }
-        assert_eq!((records.start(), records.next_available()), (2, 2), "archived");
-        assert_eq!(records.finished(), FinishedCounts { acknowledged: 0, archived: 2 });
+        assert_eq!((records.start_offset(), records.next_available()), (2, 2), "archived");
+        assert_eq!(records.finished(), FinishedRecordCounts { acknowledged: 0, archived: 2 });
     }
 
     #[test]
     fn markers_and_gaps_are_skipped_and_records_in_flight_are_limited() {
         let mut records = InFlightRecords::new(0);
-        let marker = BatchRange { is_hidden: true, ..batch(3, 3) };
+        let marker = BatchOffsetRange { is_hidden: true, ..batch(3, 3) };
         let log = [batch(0, 2), marker, batch(6, 9), batch(10, 12)];
         let few = AcquireRequest { max_locks: 5, ..request("a", 100) };
         assert_eq!(records.acquire(&log, &few), [acquired(0, 2, 1), acquired(6, 9, 1)]);
-        assert_eq!((records.end(), records.unfinished_count()), (10, 7));
+        assert_eq!((records.end_offset(), records.unfinished_count()), (10, 7));
         assert!(records.acquire(&log[3..], &few).is_empty());
         let strict = AcquireRequest { is_strict: true, ..request("a", 2) };
         assert_eq!(records.acquire(&log[3..], &strict), [acquired(10, 11, 1)]);
@@ -631,9 +644,9 @@ mod tests {
         let (start, complete, batches) = records.to_stored();
         assert_eq!((start, complete, batches.len()), (0, 2, 3));
         let loaded = InFlightRecords::load(start, &batches, 10);
-        assert_eq!((loaded.start(), loaded.end(), loaded.next_available()), (0, 10, 0));
+        assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available()), (0, 10, 0));
         assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
-        assert_eq!(InFlightRecords::load(start, &batches, 3).end(), 3);
+        assert_eq!(InFlightRecords::load(start, &batches, 3).end_offset(), 3);
         assert_eq!(InFlightRecords::load(7, &[], 3), InFlightRecords::new(3));
     }
 
@@ -643,23 +656,23 @@ mod tests {
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
             let mut records = InFlightRecords::new(0);
-            let log: Vec<BatchRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
+            let log: Vec<BatchOffsetRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
             let mut accepted = BTreeSet::new();
             let (mut now, mut write) = (0, 0);
-            while records.start() < 50 {
+            while records.start_offset() < 50 {
                 now += 10;
-                let member = *rng.pick(&["a", "b", "c"]).expect("three");
+                let member = *rng.choose(&["a", "b", "c"]).expect("three");
                 let from = log.partition_point(|batch| batch.last < records.next_available());
                 let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
-                let max_records = i64::try_from(1 + rng.below(11)).expect("small");
+                let max_records = i64::try_from(1 + rng.next_below(11)).expect("small");
                 let is_strict = rng.chance(1, 2);
-                let got =
+                let received =
                     records.acquire(&log[from..], &AcquireRequest { lock, is_strict, ..request(member, max_records) });
                 write += 1;
-                for AcquiredRecords { first, last, .. } in got {
+                for AcquiredRecords { first, last, .. } in received {
                     for offset in first..=last {
                         // Gap, accept or release.
-                        let ack_type = i8::try_from(rng.below(3)).expect("small");
+                        let ack_type = i8::try_from(rng.next_below(3)).expect("small");
                         let is_acknowledged = ack_type > 0;
                         let params = AcknowledgeParams { delivery_limit: i16::MAX, renewed_until: None };
                         if is_acknowledged
@@ -670,7 +683,7 @@ mod tests {
                     }
                 }
                 records.on_write_done(write, true);
-                records.expire(at(now), i16::MAX);
+                records.expire_locks(at(now), i16::MAX);
                 let reloaded = InFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
                 assert_eq!(reloaded.to_stored(), records.to_stored());
             }

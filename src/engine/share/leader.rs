@@ -8,10 +8,10 @@
 
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
-use crate::replica::{ReplicaAccess, ReplicaManager};
+use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
-use crate::share::partition::{AckOrigin, SharePartition, SharePartitionState, to_client_error};
-use crate::share::request::{ShareRequest, ShareRequestKind};
+use crate::share::partition::{AckRequestRef, SharePartition, SharePartitionPhase, to_client_error};
+use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
 use crate::share::{SharePartitionKey, is_retriable};
@@ -32,7 +32,7 @@ enum ShareTimer {
 pub struct SharePartitionManager {
     pub(super) partitions: BTreeMap<SharePartitionKey, SharePartition>,
     pub(super) sessions: BTreeMap<(Arc<str>, Arc<str>), ShareSession>,
-    pub(super) requests: BTreeMap<u64, ShareRequest>,
+    pub(super) requests: BTreeMap<u64, PendingShareRequest>,
     last_request: u64,
     timers: TimerQueue<ShareTimer>,
     touched: BTreeSet<u64>,
@@ -40,7 +40,7 @@ pub struct SharePartitionManager {
 }
 
 /// A member: the group and the member id.
-pub type MemberKey = (Arc<str>, Arc<str>);
+pub type ShareMemberKey = (Arc<str>, Arc<str>);
 
 impl SharePartitionManager {
     /// Whether there are no share partitions, sessions or requests.
@@ -76,7 +76,7 @@ impl SharePartitionManager {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        key: &MemberKey,
+        key: &ShareMemberKey,
         epoch: i32,
         connection: ConnectionId,
     ) -> Result<&mut ShareSession, ErrorCode> {
@@ -103,7 +103,7 @@ impl SharePartitionManager {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        request: ShareRequest,
+        request: PendingShareRequest,
         acks: &[Vec<AcknowledgementBatch>],
     ) {
         self.last_request += 1;
@@ -116,7 +116,7 @@ impl SharePartitionManager {
         self.requests.insert(number, request);
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
-            let origin = AckOrigin { request: number, index };
+            let origin = AckRequestRef { request: number, index };
             let result = match self.requests[&number].may_read(context, id) {
                 true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
                 false => Some(ErrorCode::TopicAuthorizationFailed),
@@ -137,14 +137,14 @@ impl SharePartitionManager {
         key: &SharePartitionKey,
         member: &str,
         acks: &[AcknowledgementBatch],
-        origin: AckOrigin,
+        origin: AckRequestRef,
         settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
-        if let Err(error) = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader) {
+        if let Err(error) = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
             return Some(error);
         }
         let Some(partition) =
-            self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionState::Active)
+            self.partitions.get_mut(key).filter(|partition| partition.phase == SharePartitionPhase::Active)
         else {
             return Some(ErrorCode::InvalidRecordState);
         };
@@ -169,7 +169,7 @@ impl SharePartitionManager {
         let Some(partition) = self.partitions.get_mut(key) else { return };
         self.touched.append(&mut partition.waiting);
         self.write_state(key);
-        self.arm_lock_timer(key);
+        self.schedule_lock_timer(key);
         // Its stored state is complete, so the leader can forget it.
         if self.partitions.get(key).is_some_and(SharePartition::is_idle) {
             self.partitions.remove(key);
@@ -246,7 +246,7 @@ impl SharePartitionManager {
     }
 
     /// Ends a member's session and releases its records.
-    fn end_session(&mut self, context: &CoordinatorContext, member: &MemberKey) {
+    fn end_session(&mut self, context: &CoordinatorContext, member: &ShareMemberKey) {
         self.sessions.remove(member);
         let (group, id) = member;
         let limit = share_group_config(context.env.image, context.env.config, group).delivery_limit;
@@ -256,7 +256,7 @@ impl SharePartitionManager {
         for key in self.partitions.iter().filter_map(reads).collect::<Vec<_>>() {
             let partition = self.partitions.get_mut(&key).expect("just seen");
             partition.members.remove(id);
-            partition.is_dirty |= partition.in_flight.release(id, limit);
+            partition.is_dirty |= partition.in_flight.release_member(id, limit);
             self.on_partition_changed(&key);
         }
     }
@@ -317,7 +317,7 @@ impl SharePartitionManager {
         self.complete_acks(&partition.take_acks(u64::MAX), error);
     }
 
-    fn complete_acks(&mut self, origins: &[AckOrigin], error: ErrorCode) {
+    fn complete_acks(&mut self, origins: &[AckRequestRef], error: ErrorCode) {
         for origin in origins {
             if let Some(request) = self.requests.get_mut(&origin.request) {
                 request.acks[origin.index].1 = Some(error);
@@ -352,7 +352,7 @@ impl SharePartitionManager {
         response: &ShareStateResponse,
     ) {
         let is_expected =
-            |of: &SharePartition| of.phase == SharePartitionState::Loading && of.leader_epoch == leader_epoch;
+            |of: &SharePartition| of.phase == SharePartitionPhase::Loading && of.leader_epoch == leader_epoch;
         if !self.partitions.get(key).is_some_and(is_expected) {
             return;
         }
@@ -362,8 +362,8 @@ impl SharePartitionManager {
         };
         let partition = self.partitions.get_mut(key).expect("just seen");
         match loaded {
-            Ok(in_flight) => partition.open(response, in_flight),
-            Err(error) => partition.phase = SharePartitionState::Failed(error),
+            Ok(in_flight) => partition.initialize(response, in_flight),
+            Err(error) => partition.phase = SharePartitionPhase::Failed(error),
         }
         self.on_partition_changed(key);
     }
@@ -376,9 +376,9 @@ impl SharePartitionManager {
         let may_be_written = is_retriable(error);
         let mut is_over = false;
         match (partition.phase, error) {
-            (SharePartitionState::Initializing, ErrorCode::None) => partition.phase = SharePartitionState::Active,
-            (SharePartitionState::Initializing, error) => {
-                partition.phase = SharePartitionState::Failed(to_client_error(error))
+            (SharePartitionPhase::Initializing, ErrorCode::None) => partition.phase = SharePartitionPhase::Active,
+            (SharePartitionPhase::Initializing, error) => {
+                partition.phase = SharePartitionPhase::Failed(to_client_error(error))
             }
             (_, ErrorCode::None) => {}
             // The next write contains the whole state, whatever the result of this one.
@@ -394,7 +394,7 @@ impl SharePartitionManager {
     }
 
     /// Sets the timer of a share partition's locks.
-    pub(super) fn arm_lock_timer(&mut self, key: &SharePartitionKey) {
+    pub(super) fn schedule_lock_timer(&mut self, key: &SharePartitionKey) {
         let next = self.partitions.get(key).and_then(|partition| partition.in_flight.next_expiry());
         self.timers.set(&ShareTimer::Locks(key.clone()), next);
     }
@@ -408,7 +408,7 @@ impl SharePartitionManager {
                 ShareTimer::Locks(key) => {
                     let limit = share_group_config(context.env.image, context.env.config, &key.group).delivery_limit;
                     let Some(partition) = self.partitions.get_mut(&key) else { continue };
-                    partition.is_dirty |= partition.in_flight.expire(cx.now, limit);
+                    partition.is_dirty |= partition.in_flight.expire_locks(cx.now, limit);
                     self.on_partition_changed(&key);
                 }
             }
@@ -424,7 +424,7 @@ fn load_in_flight(
     key: &SharePartitionKey,
     stored: &ShareStateResponse,
 ) -> Result<InFlightRecords, ErrorCode> {
-    let replica = context.replicas.find_replica(context.env, key.partition, -1, ReplicaAccess::Leader)?;
+    let replica = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
     if stored.start_offset != NO_START_OFFSET {
         return Ok(InFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
     }

@@ -1,14 +1,14 @@
-//! Share groups (KIP-932), as far as they are about records: their members read the same partitions, each record is
-//! given to one of them at a time, and each record is acknowledged on its own. Who is in a group is known in
+//! Share groups (KIP-932), as far as they concern records: their members read the same partitions, each record is
+//! given to one of them at a time, and each record is acknowledged on its own. Group membership is in
 //! `group/share/`.
 //!
 //! - [`in_flight`], [`partition`], [`session`], [`request`], [`leader`], [`fetch`]: the leader of a partition gives its
 //!   records out and takes acknowledgements.
-//! - [`record`], [`shard`]: the coordinator of a share partition keeps in `__share_group_state` what has become of its
+//! - [`record`], [`shard`]: the coordinator of a share partition stores in `__share_group_state` the states of its
 //!   records. There is one [`shard::ShareCoordinatorShard`] per partition of that topic, hosted by `engine/coordinator/`.
-//! - [`state_client`], [`state_operations`]: leaders, group coordinators and administrators ask these coordinators.
+//! - [`state_client`], [`state_operations`]: leaders, group coordinators and administrators send requests to these coordinators.
 //!
-//! Invariants: an acknowledgement is answered when its coordinator has it committed. A leader in an older epoch, or one
+//! Invariants: an acknowledgement gets its response when its coordinator has it committed. A leader in an older epoch, or one
 //! that knows an older state, cannot write.
 
 pub(crate) mod fetch;
@@ -27,7 +27,7 @@ pub(crate) mod state_operations;
 #[cfg(test)]
 mod tests;
 
-use crate::coordinator::Coordinators;
+use crate::coordinator::CoordinatorShards;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafkarium_protocol::error::ErrorCode;
@@ -50,7 +50,7 @@ fn is_retriable(error: ErrorCode) -> bool {
 }
 
 /// All coordinators of share partitions on a broker.
-pub type ShareCoordinators = Coordinators<shard::ShareCoordinatorShard>;
+pub type ShareCoordinators = CoordinatorShards<shard::ShareCoordinatorShard>;
 
 /// One partition as one group reads it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

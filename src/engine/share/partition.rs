@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 /// The origin of an acknowledgement: a request, and an index in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AckOrigin {
+pub struct AckRequestRef {
     pub request: u64,
     /// The index of the partition in the request.
     pub index: usize,
@@ -21,7 +21,7 @@ pub struct AckOrigin {
 
 /// The phase of a share partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SharePartitionState {
+pub enum SharePartitionPhase {
     /// Its stored state is being read.
     Loading,
     /// The group's start offset is being stored.
@@ -40,8 +40,8 @@ pub struct SharePartition {
     /// The epoch of the state that was read.
     pub state_epoch: i32,
     /// The number of the last write by an earlier leader.
-    last_number: i32,
-    pub phase: SharePartitionState,
+    last_write_number: i32,
+    pub phase: SharePartitionPhase,
     /// The states of its records.
     pub in_flight: InFlightRecords,
     /// The number of the next write.
@@ -51,7 +51,7 @@ pub struct SharePartition {
     /// Its state has changes that are not stored.
     pub is_dirty: bool,
     /// Acknowledgements, each with the write that stores it.
-    pub acks: Vec<(u64, AckOrigin)>,
+    pub acks: Vec<(u64, AckRequestRef)>,
     /// Fetches that wait for records.
     pub waiting: BTreeSet<u64>,
     /// The members that read it.
@@ -64,8 +64,8 @@ impl SharePartition {
         SharePartition {
             leader_epoch,
             state_epoch: 0,
-            last_number: 0,
-            phase: SharePartitionState::Loading,
+            last_write_number: 0,
+            phase: SharePartitionPhase::Loading,
             in_flight: InFlightRecords::new(0),
             next_write: 1,
             writing: None,
@@ -80,14 +80,14 @@ impl SharePartition {
     pub fn next_write_request(&mut self) -> Option<ShareStateOp> {
         if !self.is_dirty
             || self.writing.is_some()
-            || !matches!(self.phase, SharePartitionState::Initializing | SharePartitionState::Active)
+            || !matches!(self.phase, SharePartitionPhase::Initializing | SharePartitionPhase::Active)
         {
             return None;
         }
         self.is_dirty = false;
         // The numbers wrap around.
         let own = u32::try_from(self.next_write & u64::from(u32::MAX)).expect("32 bits");
-        let number = Some(self.last_number.wrapping_add(own.cast_signed()));
+        let number = Some(self.last_write_number.wrapping_add(own.cast_signed()));
         self.writing = Some(self.next_write);
         self.next_write += 1;
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
@@ -96,7 +96,7 @@ impl SharePartition {
     }
 
     /// Removes and returns the acknowledgements that a write contained.
-    pub fn take_acks(&mut self, write: u64) -> Vec<AckOrigin> {
+    pub fn take_acks(&mut self, write: u64) -> Vec<AckRequestRef> {
         self.acks.extract_if(.., |(needed, _)| *needed <= write).map(|(_, origin)| origin).collect()
     }
 
@@ -106,13 +106,13 @@ impl SharePartition {
     }
 
     /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
-    pub fn open(&mut self, stored: &ShareStateResponse, in_flight: InFlightRecords) {
+    pub fn initialize(&mut self, stored: &ShareStateResponse, in_flight: InFlightRecords) {
         self.state_epoch = stored.state_epoch;
-        self.last_number = stored.number;
+        self.last_write_number = stored.number;
         self.in_flight = in_flight;
-        self.phase = SharePartitionState::Active;
+        self.phase = SharePartitionPhase::Active;
         if stored.start_offset == NO_START_OFFSET {
-            self.phase = SharePartitionState::Initializing;
+            self.phase = SharePartitionPhase::Initializing;
             self.is_dirty = true;
         }
     }

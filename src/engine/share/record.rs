@@ -4,11 +4,11 @@
 //! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_legacy_string, put_length, put_varint};
+use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_legacy_string, put_length, put_varint};
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
-use kafkarium_protocol::share_state::{DeliveryState, StateBatch};
+use kafkarium_protocol::share_state::{DeliveryState, ShareStateBatch};
 use uuid::Uuid;
 
 const SNAPSHOT_KEY: i16 = 0;
@@ -18,7 +18,7 @@ const COMPLETE_COUNT: u32 = 0;
 
 /// The stored state of a share partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareState {
+pub struct StoredShareState {
     /// The number of this snapshot.
     pub snapshot_epoch: i32,
     /// The number of initializations, as the group's coordinator counts them.
@@ -34,7 +34,7 @@ pub struct ShareState {
     /// When it was written, in milliseconds of wall time.
     pub written_at_ms: i64,
     /// The states of records from the start offset on, in order.
-    pub batches: Vec<StateBatch>,
+    pub batches: Vec<ShareStateBatch>,
 }
 
 /// A record of the topic. `None` as value is a tombstone.
@@ -42,7 +42,7 @@ pub struct ShareState {
 pub struct ShareStateRecord {
     /// The share partition.
     pub key: SharePartitionKey,
-    pub value: Option<ShareState>,
+    pub value: Option<StoredShareState>,
 }
 
 impl ShareStateRecord {
@@ -70,7 +70,7 @@ impl ShareStateRecord {
         for batch in &value.batches {
             to.put_i64(batch.first);
             to.put_i64(batch.last);
-            to.put_i8(batch.state.number());
+            to.put_i8(batch.state.code());
             to.put_i16(batch.count);
             put_varint(&mut to, 0);
         }
@@ -89,22 +89,22 @@ impl ShareStateRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, MalformedRecordError> {
-        let mut key = FieldReader::for_key(key);
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, MalformedRecordError> {
+        let mut key = RecordFieldReader::for_key(key);
         if key.int16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
         let group = key.string()?;
         let topic = TopicId(Uuid::from_slice(key.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
         let key = SharePartitionKey { partition: PartitionId::new(topic, key.int32()?), group };
-        let value = value.map(read_state).transpose()?;
+        let value = value.map(decode_state).transpose()?;
         Ok(Some(ShareStateRecord { key, value }))
     }
 }
 
-fn read_state(bytes: &[u8]) -> Result<ShareState, MalformedRecordError> {
-    let (_, mut from) = FieldReader::for_value(bytes, 0)?;
-    let mut state = ShareState {
+fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> {
+    let (_, mut from) = RecordFieldReader::for_value(bytes, 0)?;
+    let mut state = StoredShareState {
         snapshot_epoch: from.int32()?,
         state_epoch: from.int32()?,
         leader_epoch: from.int32()?,
@@ -116,43 +116,43 @@ fn read_state(bytes: &[u8]) -> Result<ShareState, MalformedRecordError> {
     };
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let (first, last) = (from.int64()?, from.int64()?);
-        let state_of = DeliveryState::from_number(from.int8()?);
-        state.batches.push(StateBatch { first, last, state: state_of, count: from.int16()? });
+        let state_of = DeliveryState::from_code(from.int8()?);
+        state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.int16()? });
         from.skip_tagged_fields()?;
     }
     for (tag, bytes) in from.tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = FieldReader::flexible(bytes).int32()?;
+            state.complete_count = RecordFieldReader::flexible(bytes).int32()?;
         }
     }
     Ok(state)
 }
 
 /// Merges newer states into older ones: the newest counts. Drops records before the start offset.
-pub fn merge_state_batches(old: &[StateBatch], new: &[StateBatch], start: i64) -> Vec<StateBatch> {
+pub fn merge_state_batches(old: &[ShareStateBatch], new: &[ShareStateBatch], start: i64) -> Vec<ShareStateBatch> {
     let is_in_order = new.windows(2).all(|pair| pair[0].last < pair[1].first);
     if !is_in_order {
         return new.iter().fold(old.to_vec(), |state, one| merge_state_batches(&state, &[*one], start));
     }
-    let mut all: Vec<StateBatch> = Vec::with_capacity(old.len() + new.len());
+    let mut all: Vec<ShareStateBatch> = Vec::with_capacity(old.len() + new.len());
     for batch in old {
         let mut first = batch.first;
         let above = new.partition_point(|other| other.last < batch.first);
         for other in new[above..].iter().take_while(|other| other.first <= batch.last) {
             if first < other.first {
-                all.push(StateBatch { first, last: other.first - 1, ..*batch });
+                all.push(ShareStateBatch { first, last: other.first - 1, ..*batch });
             }
             first = first.max(other.last + 1);
         }
         if first <= batch.last {
-            all.push(StateBatch { first, ..*batch });
+            all.push(ShareStateBatch { first, ..*batch });
         }
     }
     all.extend(new);
     all.sort_unstable_by_key(|batch| batch.first);
-    let mut merged: Vec<StateBatch> = Vec::with_capacity(all.len());
+    let mut merged: Vec<ShareStateBatch> = Vec::with_capacity(all.len());
     for batch in all.into_iter().filter(|batch| batch.last >= start && batch.first <= batch.last) {
-        let batch = StateBatch { first: batch.first.max(start), ..batch };
+        let batch = ShareStateBatch { first: batch.first.max(start), ..batch };
         match merged.last_mut() {
             Some(before)
                 if before.last + 1 == batch.first && (before.state, before.count) == (batch.state, batch.count) =>
@@ -170,14 +170,14 @@ mod tests {
     use super::*;
     use std::sync::Arc;
 
-    fn batch(first: i64, last: i64, state: DeliveryState, count: i16) -> StateBatch {
-        StateBatch { first, last, state, count }
+    fn batch(first: i64, last: i64, state: DeliveryState, count: i16) -> ShareStateBatch {
+        ShareStateBatch { first, last, state, count }
     }
 
     #[test]
     fn a_snapshots_bytes_are_kafkas() {
         let key = SharePartitionKey::new(&Arc::from("g"), PartitionId::new(TopicId(Uuid::from_u128(7)), 3));
-        let value = ShareState {
+        let value = StoredShareState {
             snapshot_epoch: 1,
             state_epoch: 2,
             leader_epoch: 5,
@@ -198,17 +198,17 @@ mod tests {
         bytes.extend([11_i64, 14].into_iter().flat_map(i64::to_be_bytes));
         bytes.extend([2, 0, 1, 0, 1, 0, 4, 0, 0, 0, 4]);
         assert_eq!(record.value().expect("a value")[..], bytes);
-        assert_eq!(ShareStateRecord::read(&record.key(), Some(&bytes)), Ok(Some(record.clone())));
+        assert_eq!(ShareStateRecord::decode(&record.key(), Some(&bytes)), Ok(Some(record.clone())));
         for cut in 0..bytes.len() {
             assert_eq!(
-                ShareStateRecord::read(&record.key(), Some(&bytes[..cut])),
+                ShareStateRecord::decode(&record.key(), Some(&bytes[..cut])),
                 Err(MalformedRecordError),
                 "cut at {cut}"
             );
         }
         let tombstone = ShareStateRecord { value: None, ..record };
-        assert_eq!(ShareStateRecord::read(&tombstone.key(), None), Ok(Some(tombstone)));
-        assert_eq!(ShareStateRecord::read(&[0, 1], None), Ok(None));
+        assert_eq!(ShareStateRecord::decode(&tombstone.key(), None), Ok(Some(tombstone)));
+        assert_eq!(ShareStateRecord::decode(&[0, 1], None), Ok(None));
     }
 
     #[test]

@@ -44,7 +44,7 @@ pub enum ShareRequestKind {
 
 /// A request of a member without a response yet.
 #[derive(Debug, Clone)]
-pub struct ShareRequest {
+pub struct PendingShareRequest {
     pub token: RequestToken,
     pub connection: ConnectionId,
     /// The client, if its access is limited.
@@ -61,7 +61,7 @@ pub struct ShareRequest {
     pub acks: Vec<(PartitionId, Option<ErrorCode>)>,
 }
 
-impl ShareRequest {
+impl PendingShareRequest {
     /// Whether its client may read a partition now.
     pub(super) fn may_read(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
         let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
@@ -84,10 +84,13 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 }
 
 /// The leaders of partitions, with their epochs.
-type Leaders = BTreeMap<PartitionId, (BrokerId, i32)>;
+type PartitionLeaders = BTreeMap<PartitionId, (BrokerId, i32)>;
 
 /// The leaders of the partitions whose requests failed because they have moved.
-fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (PartitionId, ErrorCode)>) -> Leaders {
+fn current_leaders(
+    context: &CoordinatorContext,
+    errors: impl Iterator<Item = (PartitionId, ErrorCode)>,
+) -> PartitionLeaders {
     let moved =
         errors.filter(|(_, error)| matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch));
     moved
@@ -98,7 +101,10 @@ fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (P
 }
 
 /// The addresses of leaders.
-fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> BTreeMap<BrokerId, &'a BrokerImage> {
+fn leader_endpoints<'a>(
+    context: &CoordinatorContext<'a>,
+    moved: &PartitionLeaders,
+) -> BTreeMap<BrokerId, &'a BrokerImage> {
     moved.values().filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?))).collect()
 }
 
@@ -106,8 +112,8 @@ fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> BT
 pub(super) fn respond(
     cx: &mut Ctx,
     context: &CoordinatorContext,
-    request: &ShareRequest,
-    found: Vec<ShareFetchResult>,
+    request: &PendingShareRequest,
+    results: Vec<ShareFetchResult>,
     lock_ms: u64,
 ) {
     let lock_ms = i32::try_from(lock_ms).unwrap_or(i32::MAX);
@@ -120,17 +126,17 @@ pub(super) fn respond(
             cx.respond(request.token, response);
         }
         ShareRequestKind::Fetch(_) => {
-            let response = fetch_response(context, request, found).with_acquisition_lock_timeout_ms(lock_ms);
+            let response = fetch_response(context, request, results).with_acquisition_lock_timeout_ms(lock_ms);
             cx.respond(request.token, response);
         }
     }
 }
 
-fn ack_results(request: &ShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
+fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
     request.acks.iter().map(|(id, error)| (*id, error.unwrap_or(ErrorCode::None)))
 }
 
-fn acknowledge_response(context: &CoordinatorContext, request: &ShareRequest) -> ShareAcknowledgeResponse {
+fn acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {
     let moved = current_leaders(context, ack_results(request));
     let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
     for (id, error) in ack_results(request) {
@@ -161,10 +167,11 @@ fn acknowledge_response(context: &CoordinatorContext, request: &ShareRequest) ->
 
 fn fetch_response(
     context: &CoordinatorContext,
-    request: &ShareRequest,
-    found: Vec<ShareFetchResult>,
+    request: &PendingShareRequest,
+    results: Vec<ShareFetchResult>,
 ) -> ShareFetchResponse {
-    let moved = current_leaders(context, ack_results(request).chain(found.iter().map(|found| (found.id, found.error))));
+    let moved =
+        current_leaders(context, ack_results(request).chain(results.iter().map(|results| (results.id, results.error))));
     let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
     let blank = |id: PartitionId| {
         fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))
@@ -174,7 +181,7 @@ fn fetch_response(
         partition.acknowledge_error_code = error.code();
         partition.acknowledge_error_message = error_message(error);
     }
-    for ShareFetchResult { id, error, records, acquired } in found {
+    for ShareFetchResult { id, error, records, acquired } in results {
         let partition = partitions.entry(id).or_insert_with(|| blank(id));
         partition.error_code = error.code();
         partition.error_message = error_message(error);

@@ -6,10 +6,10 @@
 //! has no state unless the metadata of its coordinator had the partition when the state began.
 
 use crate::coordinator::deferred_response::map_write_error;
-use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
+use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
-use crate::share::record::{ShareState, ShareStateRecord, merge_state_batches};
+use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::time::Instant;
 use kafkarium_protocol::batch::Batch;
@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StateRequester {
+pub enum ShareStateRequester {
     /// Another broker, with the number of its message.
     Peer(BrokerId, u64),
     /// This broker, with the number of its call.
@@ -30,35 +30,35 @@ pub enum StateRequester {
 
 /// A response with its receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AddressedResponse {
-    pub requester: StateRequester,
+pub struct OutgoingShareResponse {
+    pub requester: ShareStateRequester,
     pub response: ShareStateResponse,
 }
 
 /// State that the share coordinators on a broker share: responses that are ready.
 #[derive(Debug, Clone, Default)]
-pub struct ShareStateResponses {
+pub struct ShareStateOutbox {
     /// The responses.
-    pub ready: Vec<AddressedResponse>,
+    pub ready: Vec<OutgoingShareResponse>,
 }
 
 /// The share coordinator of one partition of `__share_group_state`, with the stored states of its share partitions.
 #[derive(Debug, Clone)]
 pub struct ShareCoordinatorShard {
-    partition: CoordinatorPartition<AddressedResponse>,
-    states: BTreeMap<SharePartitionKey, ShareState>,
+    partition: CoordinatorPartition<OutgoingShareResponse>,
+    states: BTreeMap<SharePartitionKey, StoredShareState>,
     /// The high watermark that commits all writes.
     end: i64,
-    ready: Vec<AddressedResponse>,
+    ready: Vec<OutgoingShareResponse>,
 }
 
 impl ShareCoordinators {
-    /// Handles a request about a share partition. [`ShareStateResponses`] gets the response, at once or after the commit.
+    /// Handles a request about a share partition. [`ShareStateOutbox`] gets the response, at once or after the commit.
     pub(crate) fn operation(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        requester: StateRequester,
+        requester: ShareStateRequester,
         request: &ShareStateRequest,
     ) {
         let key = SharePartitionKey::new(&request.group, request.partition);
@@ -66,7 +66,7 @@ impl ShareCoordinators {
             shard.handle_request(cx, context, requester, &key, request);
         });
         if let Err(error) = handled {
-            self.shared.ready.push(AddressedResponse {
+            self.shared.ready.push(OutgoingShareResponse {
                 requester,
                 response: ShareStateResponse::from_error(request.api_name(), error),
             });
@@ -80,7 +80,7 @@ impl ShareCoordinatorShard {
     }
 
     /// The stored states, by share partition.
-    pub fn states(&self) -> &BTreeMap<SharePartitionKey, ShareState> {
+    pub fn states(&self) -> &BTreeMap<SharePartitionKey, StoredShareState> {
         &self.states
     }
 
@@ -88,13 +88,13 @@ impl ShareCoordinatorShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        requester: StateRequester,
+        requester: ShareStateRequester,
         key: &SharePartitionKey,
         request: &ShareStateRequest,
     ) {
         let api_name = request.api_name();
         let error_response =
-            |error| AddressedResponse { requester, response: ShareStateResponse::from_error(api_name, error) };
+            |error| OutgoingShareResponse { requester, response: ShareStateResponse::from_error(api_name, error) };
         // The sender may know a new topic before this broker, which would remove its state as that of a deleted topic.
         let begins = matches!(request.op, ShareStateOp::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
@@ -120,7 +120,7 @@ impl ShareCoordinatorShard {
                 response.batches.clone_from(&state.batches);
             }
         }
-        let addressed = AddressedResponse { requester, response };
+        let addressed = OutgoingShareResponse { requester, response };
         let high_watermark = context.replicas.leader_log_info(self.id()).map_or(0, |log| log.high_watermark);
         if high_watermark >= self.end || cx.has_mutant(Mutant::ShareStateAnsweredAtOnce) {
             self.ready.push(addressed);
@@ -173,11 +173,11 @@ impl ShareCoordinatorShard {
 
 /// The change that a request makes: `None`, a new state, or a tombstone.
 fn next_state(
-    before: Option<&ShareState>,
+    before: Option<&StoredShareState>,
     operation: &ShareStateOp,
     wall_ms: i64,
-) -> Result<Option<Option<ShareState>>, ErrorCode> {
-    let next = |before: &ShareState| ShareState {
+) -> Result<Option<Option<StoredShareState>>, ErrorCode> {
+    let next = |before: &StoredShareState| StoredShareState {
         snapshot_epoch: before.snapshot_epoch.wrapping_add(1),
         written_at_ms: wall_ms,
         ..before.clone()
@@ -187,7 +187,7 @@ fn next_state(
             Some(before) if state_epoch < before.state_epoch => Err(ErrorCode::FencedStateEpoch),
             // A repeated request does not reset the state.
             Some(before) if state_epoch == before.state_epoch => Ok(None),
-            _ => Ok(Some(Some(ShareState {
+            _ => Ok(Some(Some(StoredShareState {
                 snapshot_epoch: 0,
                 state_epoch,
                 leader_epoch: before.map_or(0, |before| before.leader_epoch),
@@ -204,7 +204,7 @@ fn next_state(
                 return Err(ErrorCode::FencedLeaderEpoch);
             }
             let is_new = leader_epoch > before.leader_epoch;
-            Ok(is_new.then(|| Some(ShareState { leader_epoch, ..next(before) })))
+            Ok(is_new.then(|| Some(StoredShareState { leader_epoch, ..next(before) })))
         }
         ShareStateOp::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
@@ -223,7 +223,7 @@ fn next_state(
                 return Ok(None);
             }
             let start_offset = if start_offset == NO_START_OFFSET { before.start_offset } else { start_offset };
-            Ok(Some(Some(ShareState {
+            Ok(Some(Some(StoredShareState {
                 snapshot_epoch: number,
                 leader_epoch: leader_epoch.max(before.leader_epoch),
                 start_offset,
@@ -237,26 +237,26 @@ fn next_state(
     }
 }
 
-impl Coordinator for ShareCoordinatorShard {
+impl CoordinatorShard for ShareCoordinatorShard {
     const TOPIC: &'static str = SHARE_TOPIC;
     const LOADING_REASON: &'static str = "a share coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "the write of a share partition's state times out";
-    type FollowUp = AddressedResponse;
-    type Shared = ShareStateResponses;
+    type FollowUp = OutgoingShareResponse;
+    type Shared = ShareStateOutbox;
 
     fn new(
         _cx: &Ctx,
         _context: &CoordinatorContext,
-        partition: CoordinatorPartition<AddressedResponse>,
+        partition: CoordinatorPartition<OutgoingShareResponse>,
     ) -> ShareCoordinatorShard {
         ShareCoordinatorShard { partition, states: BTreeMap::new(), end: 0, ready: Vec::new() }
     }
 
-    fn partition(&self) -> &CoordinatorPartition<AddressedResponse> {
+    fn partition(&self) -> &CoordinatorPartition<OutgoingShareResponse> {
         &self.partition
     }
 
-    fn partition_mut(&mut self) -> &mut CoordinatorPartition<AddressedResponse> {
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<OutgoingShareResponse> {
         &mut self.partition
     }
 
@@ -265,11 +265,11 @@ impl Coordinator for ShareCoordinatorShard {
         if batch.header.is_control() {
             return;
         }
-        let Ok(found) = records::iterate(batch) else { return };
+        let Ok(found) = records::iter_records(batch) else { return };
         for record in found.map_while(Result::ok) {
             let Some(key) = record.key else { continue };
             // Skips records that cannot be read: no share partition here could use them.
-            if let Ok(Some(read)) = ShareStateRecord::read(&key, record.value.as_deref()) {
+            if let Ok(Some(read)) = ShareStateRecord::decode(&key, record.value.as_deref()) {
                 self.apply(read);
             }
         }
@@ -285,12 +285,12 @@ impl Coordinator for ShareCoordinatorShard {
         &mut self,
         _cx: &mut Ctx,
         _context: &mut CoordinatorContext,
-        after: AddressedResponse,
+        after: OutgoingShareResponse,
         result: Result<(), ErrorCode>,
     ) {
         self.ready.push(match result {
             Ok(()) => after,
-            Err(error) => AddressedResponse {
+            Err(error) => OutgoingShareResponse {
                 response: ShareStateResponse::from_error(after.response.api_name, map_write_error(error)),
                 requester: after.requester,
             },
@@ -303,15 +303,15 @@ impl Coordinator for ShareCoordinatorShard {
 
     fn on_due(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext) {}
 
-    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, common: &mut ShareStateResponses) {
-        common.ready.append(&mut self.ready);
+    fn flush(&mut self, _cx: &mut Ctx, _context: &mut CoordinatorContext, shared: &mut ShareStateOutbox) {
+        shared.ready.append(&mut self.ready);
     }
 
-    fn unload(mut self, _cx: &mut Ctx, common: &mut ShareStateResponses) {
-        common.ready.append(&mut self.ready);
-        for AddressedResponse { requester, response } in self.partition.take_waiting() {
+    fn unload(mut self, _cx: &mut Ctx, shared: &mut ShareStateOutbox) {
+        shared.ready.append(&mut self.ready);
+        for OutgoingShareResponse { requester, response } in self.partition.take_follow_ups() {
             let response = ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);
-            common.ready.push(AddressedResponse { requester, response });
+            shared.ready.push(OutgoingShareResponse { requester, response });
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-use crate::share::in_flight::RecordState;
+use crate::share::in_flight::InFlightState;
 use crate::share::leader::SharePartitionManager;
-use crate::share::partition::SharePartitionState;
+use crate::share::partition::SharePartitionPhase;
 use crate::share::settings::share_group_config;
 use crate::time::Instant;
 use kafkarium_protocol::ids::PartitionId;
@@ -69,16 +69,16 @@ pub struct SharePartitionSnapshot {
 impl SharePartitionManager {
     /// The share partitions that this broker leads and that members read.
     pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {
-        let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionState::Active);
+        let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionPhase::Active);
         open.map(|(key, partition)| {
-            let to_range = |(first, of): (i64, &crate::share::in_flight::OffsetRange)| {
+            let to_range = |(first, of): (i64, &crate::share::in_flight::InFlightRange)| {
                 let (state, lock) = match &of.state {
-                    RecordState::Available => (ShareRecordState::Available, None),
-                    RecordState::Acquired(lock) | RecordState::Acknowledging { lock, .. } => {
+                    InFlightState::Available => (ShareRecordState::Available, None),
+                    InFlightState::Acquired(lock) | InFlightState::Acknowledging { lock, .. } => {
                         (ShareRecordState::Acquired, Some(lock))
                     }
-                    RecordState::Acknowledged => (ShareRecordState::Acknowledged, None),
-                    RecordState::Archived => (ShareRecordState::Archived, None),
+                    InFlightState::Acknowledged => (ShareRecordState::Acknowledged, None),
+                    InFlightState::Archived => (ShareRecordState::Archived, None),
                 };
                 ShareRecordRange {
                     first,
@@ -92,8 +92,8 @@ impl SharePartitionManager {
             SharePartitionSnapshot {
                 group: Arc::clone(&key.group),
                 partition: key.partition,
-                start: partition.in_flight.start(),
-                end: partition.in_flight.end(),
+                start: partition.in_flight.start_offset(),
+                end: partition.in_flight.end_offset(),
                 acknowledged: partition.in_flight.finished().acknowledged,
                 archived: partition.in_flight.finished().archived,
                 delivery_limit: share_group_config(image, cluster, &key.group).delivery_limit,

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
-pub(crate) struct PendingStateRequest {
+pub(crate) struct PendingShareStateRequest {
     pub(super) caller: ShareStateCaller,
     pub(super) request: ShareStateRequest,
     pub(super) deadline: Instant,
@@ -22,10 +22,10 @@ pub(crate) struct PendingStateRequest {
 /// All requests without a final response.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ShareStateClient {
-    pub(super) calls: BTreeMap<u64, PendingStateRequest>,
+    pub(super) pending: BTreeMap<u64, PendingShareStateRequest>,
     pub(super) last: u64,
     pub(super) retries: BTreeSet<(Instant, u64)>,
-    pub(super) works: PendingOperations,
+    pub(super) operations: PendingShareOperations,
 }
 
 impl ShareStateClient {
@@ -40,12 +40,12 @@ impl ShareStateClient {
 pub(crate) enum ShareStateCaller {
     /// The leader of the partition.
     Leader,
-    /// A piece of share work, and the index in it.
+    /// An operation on share states, and the request's index in it.
     Work(u64, usize),
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum ShareOperationKind {
+pub enum MultiShareStateOpKind {
     /// A group's partitions get a state.
     Initialize { group: Arc<str> },
     /// DeleteGroups: the request, and the group's index in it.
@@ -53,7 +53,7 @@ pub enum ShareOperationKind {
     /// A request of the APIs between brokers.
     State { token: RequestToken, api: ApiKey },
     /// DescribeShareGroupOffsets.
-    Describe { token: RequestToken, version: i16, groups: Vec<GroupToDescribe> },
+    Describe { token: RequestToken, version: i16, groups: Vec<ShareOffsetsQuery> },
     /// AlterShareGroupOffsets, with the response for success.
     Alter { token: RequestToken, group: Arc<str>, response: AlterShareGroupOffsetsResponse },
     /// DeleteShareGroupOffsets, with the response for success.
@@ -62,31 +62,31 @@ pub enum ShareOperationKind {
 
 /// An operation that needs responses of several share coordinators, with its requests.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ShareOperation {
-    pub kind: ShareOperationKind,
+pub struct MultiShareStateOp {
+    pub kind: MultiShareStateOpKind,
     pub requests: Vec<ShareStateRequest>,
 }
 
 /// A request with its response.
-pub type RequestAndResponse = (ShareStateRequest, ShareStateResponse);
+pub type ShareStateExchange = (ShareStateRequest, ShareStateResponse);
 
 #[derive(Debug, Clone)]
-pub(crate) struct PendingOperation {
-    pub(super) kind: ShareOperationKind,
-    pub(super) responses: Vec<Option<RequestAndResponse>>,
+pub(crate) struct PendingShareOperation {
+    pub(super) kind: MultiShareStateOpKind,
+    pub(super) responses: Vec<Option<ShareStateExchange>>,
     pub(super) left: usize,
 }
 
 /// All operations on share states that are in progress.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PendingOperations {
-    pub(super) operations: BTreeMap<u64, PendingOperation>,
+pub(crate) struct PendingShareOperations {
+    pub(super) operations: BTreeMap<u64, PendingShareOperation>,
     pub(super) last: u64,
 }
 
 /// A group in a DescribeShareGroupOffsets request.
 #[derive(Debug, Clone, PartialEq)]
-pub struct GroupToDescribe {
+pub struct ShareOffsetsQuery {
     pub(crate) id: m::GroupId,
     pub(crate) error: ErrorCode,
     /// Its partitions, by the names of their topics.

@@ -13,9 +13,10 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::rpc::{Rpc, RpcPurpose};
 use crate::share::leader::SharePartitionManager;
-use crate::share::shard::{AddressedResponse, StateRequester};
+use crate::share::shard::{OutgoingShareResponse, ShareStateRequester};
 use crate::share::state_client::{
-    PendingOperation, PendingStateRequest, RequestAndResponse, ShareOperation, ShareOperationKind, ShareStateCaller,
+    MultiShareStateOp, MultiShareStateOpKind, PendingShareOperation, PendingShareStateRequest, ShareStateCaller,
+    ShareStateExchange,
 };
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
 use kafkarium_protocol::api::ApiKey;
@@ -34,23 +35,28 @@ const RETRY_TIMEOUT_MS: u64 = 10_000;
 
 impl Broker {
     /// Sends all requests of an operation.
-    pub(crate) fn begin_share_operation(&mut self, cx: &mut Ctx, ShareOperation { kind, requests }: ShareOperation) {
+    pub(crate) fn begin_share_operation(
+        &mut self,
+        cx: &mut Ctx,
+        MultiShareStateOp { kind, requests }: MultiShareStateOp,
+    ) {
         if requests.is_empty() {
             return self.end_share_operation(cx, kind, Vec::new());
         }
-        let operations = &mut self.share_calls.works;
+        let operations = &mut self.share_state_client.operations;
         operations.last += 1;
         let number = operations.last;
-        operations
-            .operations
-            .insert(number, PendingOperation { kind, responses: vec![None; requests.len()], left: requests.len() });
+        operations.operations.insert(
+            number,
+            PendingShareOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
+        );
         for (index, request) in requests.into_iter().enumerate() {
             self.request_share_state(cx, ShareStateCaller::Work(number, index), request);
         }
     }
 
     /// Ends an operation that has not begun, as if each request had got this error.
-    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: ShareOperation, error: ErrorCode) {
+    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: MultiShareStateOp, error: ErrorCode) {
         let fail = |request: ShareStateRequest| {
             let response = ShareStateResponse::from_error(request.api_name(), error);
             (request, response)
@@ -67,28 +73,28 @@ impl Broker {
         request: ShareStateRequest,
         response: ShareStateResponse,
     ) {
-        let Some(operation) = self.share_calls.works.operations.get_mut(&number) else { return };
+        let Some(operation) = self.share_state_client.operations.operations.get_mut(&number) else { return };
         operation.responses[index] = Some((request, response));
         operation.left -= 1;
         if operation.left == 0
-            && let Some(done) = self.share_calls.works.operations.remove(&number)
+            && let Some(done) = self.share_state_client.operations.operations.remove(&number)
         {
             self.end_share_operation(cx, done.kind, done.responses.into_iter().flatten().collect());
         }
     }
 
-    fn end_share_operation(&mut self, cx: &mut Ctx, kind: ShareOperationKind, responses: Vec<RequestAndResponse>) {
+    fn end_share_operation(&mut self, cx: &mut Ctx, kind: MultiShareStateOpKind, responses: Vec<ShareStateExchange>) {
         let error = responses.iter().map(|(_, result)| result.error).find(|error| !error.is_none());
         let error = error.unwrap_or(ErrorCode::None);
         match kind {
-            ShareOperationKind::Initialize { group } => {
+            MultiShareStateOpKind::Initialize { group } => {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_initialized(cx, context, id, &initialized)
                 });
             }
-            ShareOperationKind::DeleteGroup { group, index } => {
+            MultiShareStateOpKind::DeleteGroup { group, index } => {
                 let found = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.finish_share_deletion(cx, context, id, index, error);
                 });
@@ -96,14 +102,14 @@ impl Broker {
                     self.groups.shared.finish_deletions(cx, vec![(index.0, index.1, error)]);
                 }
             }
-            ShareOperationKind::State { token, api } => {
+            MultiShareStateOpKind::State { token, api } => {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
-            ShareOperationKind::Describe { token, version, groups } => {
+            MultiShareStateOpKind::Describe { token, version, groups } => {
                 let response = share_group_offsets::describe_response(self, version, &groups, &responses);
                 cx.respond(token, response);
             }
-            ShareOperationKind::Alter { token, group, response } => {
+            MultiShareStateOpKind::Alter { token, group, response } => {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
@@ -111,7 +117,7 @@ impl Broker {
                 });
                 cx.respond(token, share_group_offsets::alter_response(response, &responses));
             }
-            ShareOperationKind::Delete { token, group, response } => {
+            MultiShareStateOpKind::Delete { token, group, response } => {
                 let is_left = |topic: &TopicId| {
                     responses
                         .iter()
@@ -133,37 +139,37 @@ impl Broker {
         &mut self,
         cx: &mut Ctx,
         group: &str,
-        act: impl FnOnce(
+        action: impl FnOnce(
             &mut crate::group::shard::GroupShard,
             &mut Ctx,
             &mut crate::coordinator::CoordinatorContext,
             &Arc<str>,
         ) -> R,
     ) -> Result<R, ErrorCode> {
-        self.with_groups(cx, |groups, cx, context| groups.with_shard(cx, context, group, act))
+        self.with_groups(cx, |groups, cx, context| groups.with_shard(cx, context, group, action))
     }
 
     /// Calls the leader of share partitions.
-    pub(crate) fn with_shares<R>(
+    pub(crate) fn with_share_partitions<R>(
         &mut self,
         cx: &mut Ctx,
-        act: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
+        action: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut shares = std::mem::take(&mut self.shares);
-        let result = self.with_coordinator_context(cx, |cx, context| act(&mut shares, cx, context));
+        let result = self.with_coordinator_context(cx, |cx, context| action(&mut shares, cx, context));
         self.shares = shares;
         result
     }
 
     /// Calls the coordinators of share partitions.
-    pub(crate) fn with_share_states<R>(
+    pub(crate) fn with_share_coordinators<R>(
         &mut self,
         cx: &mut Ctx,
-        act: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
+        action: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
-        let mut states = std::mem::take(&mut self.share_states);
-        let result = self.with_coordinator_context(cx, |cx, context| act(&mut states, cx, context));
-        self.share_states = states;
+        let mut states = std::mem::take(&mut self.share_coordinators);
+        let result = self.with_coordinator_context(cx, |cx, context| action(&mut states, cx, context));
+        self.share_coordinators = states;
         result
     }
 
@@ -171,23 +177,23 @@ impl Broker {
     pub(crate) fn on_share_state_request(
         &mut self,
         cx: &mut Ctx,
-        requester: StateRequester,
+        requester: ShareStateRequester,
         request: &ShareStateRequest,
     ) {
-        self.with_share_states(cx, |states, cx, context| states.operation(cx, context, requester, request));
+        self.with_share_coordinators(cx, |states, cx, context| states.operation(cx, context, requester, request));
     }
 
     /// Sends a request to the coordinator of a share partition.
     fn request_share_state(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
-        self.share_calls.last += 1;
-        let number = self.share_calls.last;
+        self.share_state_client.last += 1;
+        let number = self.share_state_client.last;
         let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
-        self.share_calls.calls.insert(number, PendingStateRequest { caller, request, deadline });
+        self.share_state_client.pending.insert(number, PendingShareStateRequest { caller, request, deadline });
         self.send_share_state_request(cx, number);
     }
 
     fn send_share_state_request(&mut self, cx: &mut Ctx, number: u64) {
-        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let request = call.request.clone();
         let key = SharePartitionKey::new(&request.group, request.partition);
         match ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()) {
@@ -203,7 +209,7 @@ impl Broker {
                 self.on_share_state_response(cx, number, None);
             }
             Some(broker) if broker == self.config.broker => {
-                self.on_share_state_request(cx, StateRequester::Local(number), &request);
+                self.on_share_state_request(cx, ShareStateRequester::Local(number), &request);
             }
             Some(broker) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
@@ -222,18 +228,19 @@ impl Broker {
     }
 
     fn on_share_state_response(&mut self, cx: &mut Ctx, number: u64, response: Option<ShareStateResponse>) {
-        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let Some(call) = self.share_state_client.pending.get(&number) else { return };
         let error = response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
         if is_retriable(error) && cx.now < call.deadline {
-            self.share_calls.retries.insert((cx.now.plus_millis(RETRY_MS), number));
+            self.share_state_client.retries.insert((cx.now.plus_millis(RETRY_MS), number));
             return;
         }
-        let PendingStateRequest { caller, request, .. } = self.share_calls.calls.remove(&number).expect("just seen");
+        let PendingShareStateRequest { caller, request, .. } =
+            self.share_state_client.pending.remove(&number).expect("just seen");
         let response = response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
         match caller {
-            ShareStateCaller::Leader => {
-                self.with_shares(cx, |shares, cx, context| shares.on_state_response(cx, context, &request, &response))
-            }
+            ShareStateCaller::Leader => self.with_share_partitions(cx, |shares, cx, context| {
+                shares.on_state_response(cx, context, &request, &response)
+            }),
             ShareStateCaller::Work(work, index) => self.on_share_operation_response(cx, work, index, request, response),
         }
     }
@@ -243,25 +250,27 @@ impl Broker {
     pub(crate) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
         let changed = self.replicas.take_share_changes();
         if !changed.is_empty() {
-            self.with_shares(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
+            self.with_share_partitions(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
         }
-        let responses = std::mem::take(&mut self.share_states.shared.ready);
+        let responses = std::mem::take(&mut self.share_coordinators.shared.ready);
         let requests = self.shares.take_state_requests();
-        let works = std::mem::take(&mut self.groups.shared.share_works);
-        let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && works.is_empty());
-        for AddressedResponse { requester, response } in responses {
+        let operations = std::mem::take(&mut self.groups.shared.share_operations);
+        let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && operations.is_empty());
+        for OutgoingShareResponse { requester, response } in responses {
             match requester {
-                StateRequester::Peer(broker, id) => Rpc::respond(cx, broker, id, PeerResponse::ShareState(response)),
-                StateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
+                ShareStateRequester::Peer(broker, id) => {
+                    Rpc::respond(cx, broker, id, PeerResponse::ShareState(response))
+                }
+                ShareStateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
             }
         }
         for request in requests {
             self.request_share_state(cx, ShareStateCaller::Leader, request);
         }
-        for (work, result) in works {
+        for (operation, result) in operations {
             match result {
-                Ok(()) => self.begin_share_operation(cx, work),
-                Err(error) => self.fail_share_operation(cx, work, error),
+                Ok(()) => self.begin_share_operation(cx, operation),
+                Err(error) => self.fail_share_operation(cx, operation, error),
             }
         }
         is_any
@@ -270,19 +279,19 @@ impl Broker {
     /// Handles expired timers.
     pub(crate) fn wake_shares(&mut self, cx: &mut Ctx) {
         if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            self.with_shares(cx, |shares, cx, context| shares.on_wake(cx, context));
+            self.with_share_partitions(cx, |shares, cx, context| shares.on_wake(cx, context));
         }
-        while let Some(&(at, number)) = self.share_calls.retries.first() {
+        while let Some(&(at, number)) = self.share_state_client.retries.first() {
             if at > cx.now {
                 break;
             }
-            self.share_calls.retries.pop_first();
+            self.share_state_client.retries.pop_first();
             self.send_share_state_request(cx, number);
         }
     }
 }
 
 /// The partitions that have a state now.
-fn initialized_partitions(responses: &[RequestAndResponse]) -> Vec<PartitionId> {
+fn initialized_partitions(responses: &[ShareStateExchange]) -> Vec<PartitionId> {
     responses.iter().filter(|(_, response)| response.error.is_none()).map(|(request, _)| request.partition).collect()
 }

@@ -36,7 +36,7 @@ const CODECS: [Compression; 4] = [Compression::Zstd, Compression::Lz4, Compressi
 const SOFTWARE_MAX: usize = 128;
 
 /// The name and version of a client's software; `None` if they are missing or too long.
-pub fn software_of(request: &ApiVersionsRequest) -> Option<(&str, &str)> {
+pub fn client_software(request: &ApiVersionsRequest) -> Option<(&str, &str)> {
     let (name, version) = (request.client_software_name.as_str(), request.client_software_version.as_str());
     let is_short = name.len() <= SOFTWARE_MAX && version.len() <= SOFTWARE_MAX;
     (is_short && !name.is_empty()).then_some((name, version))
@@ -44,7 +44,7 @@ pub fn software_of(request: &ApiVersionsRequest) -> Option<(&str, &str)> {
 
 /// The subscription of a client, and its last requests.
 #[derive(Debug, Clone)]
-struct ClientInstance {
+struct ClientMetricsInstance {
     connection: ConnectionId,
     metrics: RequestedMetrics,
     subscription_id: i32,
@@ -56,7 +56,7 @@ struct ClientInstance {
     is_terminated: bool,
 }
 
-impl ClientInstance {
+impl ClientMetricsInstance {
     fn last_request_at(&self) -> Option<Instant> {
         self.subscribed_at.max(self.pushed_at)
     }
@@ -69,7 +69,7 @@ impl ClientInstance {
 /// The clients that push metrics to this broker, with their subscriptions (KIP-714).
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ClientMetricsManager {
-    instances: BTreeMap<Uuid, ClientInstance>,
+    instances: BTreeMap<Uuid, ClientMetricsInstance>,
     /// The name and version of clients' software, by connection.
     software: BTreeMap<ConnectionId, (String, String)>,
 }
@@ -77,7 +77,7 @@ pub(crate) struct ClientMetricsManager {
 impl ClientMetricsManager {
     /// Records the software of a client from its ApiVersions request.
     pub fn on_api_versions(&mut self, connection: ConnectionId, request: &ApiVersionsRequest) {
-        if let Some((name, version)) = software_of(request) {
+        if let Some((name, version)) = client_software(request) {
             self.software.insert(connection, (name.to_owned(), version.to_owned()));
         }
     }
@@ -89,7 +89,7 @@ impl ClientMetricsManager {
     }
 
     /// The state of a client with the current subscriptions.
-    fn instance(&mut self, image: &MetadataImage, id: Uuid, caller: &RequestContext) -> &mut ClientInstance {
+    fn instance_mut(&mut self, image: &MetadataImage, id: Uuid, caller: &RequestContext) -> &mut ClientMetricsInstance {
         let metrics = RequestedMetrics::for_client(image, |attribute| match attribute {
             "client_id" => caller.header.client_id.clone(),
             "client_instance_id" => Some(BASE64_URL_SAFE_NO_PAD.encode(id)),
@@ -105,7 +105,7 @@ impl ClientMetricsManager {
                 self.instances.remove(&oldest);
             }
         }
-        let fresh = |metrics: RequestedMetrics| ClientInstance {
+        let fresh = |metrics: RequestedMetrics| ClientMetricsInstance {
             connection: caller.connection,
             subscription_id: subscription_id(&metrics, id),
             metrics,
@@ -129,9 +129,9 @@ impl ClientMetricsManager {
         caller: &RequestContext,
         request: &GetTelemetrySubscriptionsRequest,
     ) -> GetTelemetrySubscriptionsResponse {
-        let given = request.client_instance_id;
-        let id = if given.is_nil() { cx.rng.uuid() } else { given };
-        let instance = self.instance(image, id, caller);
+        let requested_id = request.client_instance_id;
+        let id = if requested_id.is_nil() { cx.rng.uuid() } else { requested_id };
+        let instance = self.instance_mut(image, id, caller);
         let response = GetTelemetrySubscriptionsResponse::default();
         if !instance.may_resubscribe && !instance.is_due(cx.now, instance.last_request_at()) {
             return response.with_error_code(ErrorCode::ThrottlingQuotaExceeded.code());
@@ -148,7 +148,7 @@ impl ClientMetricsManager {
             .with_requested_metrics(names.collect())
     }
 
-    pub fn push(
+    pub fn handle_push(
         &mut self,
         now: Instant,
         image: &MetadataImage,
@@ -160,7 +160,7 @@ impl ClientMetricsManager {
         if request.client_instance_id.as_u128() <= 1 {
             return ErrorCode::InvalidRequest;
         }
-        let instance = self.instance(image, request.client_instance_id, caller);
+        let instance = self.instance_mut(image, request.client_instance_id, caller);
         if std::mem::replace(&mut instance.is_terminated, request.terminating) {
             instance.is_terminated = true;
             return ErrorCode::InvalidRequest;

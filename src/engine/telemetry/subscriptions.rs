@@ -29,7 +29,7 @@ const ATTRIBUTES: [&str; 6] = [
 ];
 
 /// The value of a subscription's setting: its own, or the default.
-pub fn value(image: &MetadataImage, subscription: &str, key: &str) -> String {
+pub fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> String {
     let own = image.config(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
     let built_in = || match key {
         "metrics" if subscription == BUILT_IN_SUBSCRIPTION => telemetry::metric_names().collect::<Vec<_>>().join(","),
@@ -43,7 +43,7 @@ pub fn value(image: &MetadataImage, subscription: &str, key: &str) -> String {
 }
 
 /// All subscriptions, by name.
-pub fn names(image: &MetadataImage) -> BTreeSet<String> {
+pub fn subscription_names(image: &MetadataImage) -> BTreeSet<String> {
     let set = image.configs.keys().filter_map(|resource| match resource {
         ConfigResource::ClientMetrics(name) => Some(name.clone()),
         _ => None,
@@ -54,15 +54,15 @@ pub fn names(image: &MetadataImage) -> BTreeSet<String> {
 /// Whether a subscription may have these settings.
 ///
 /// # Errors
-/// Why not, in Kafka's words.
+/// Kafka's error message if not.
 pub fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
-    for (name, value) in values {
+    for (name, config_value) in values {
         let Some(def) = config_table::find(ConfigScope::ClientMetrics, name) else {
             return Err(format!("Unknown client metrics configuration: {name}"));
         };
-        def.validate(value)?;
+        def.validate(config_value)?;
         if name == "match" {
-            split_list(value).try_for_each(|part| parse_match(part).map(drop))?;
+            split_list(config_value).try_for_each(|part| parse_match(part).map(drop))?;
         }
     }
     Ok(())
@@ -93,16 +93,17 @@ impl RequestedMetrics {
         let default =
             config_table::find(ConfigScope::ClientMetrics, "interval.ms").and_then(|def| def.default?.parse().ok());
         let mut requested = RequestedMetrics { metrics: BTreeSet::new(), interval_ms: default.unwrap_or(300_000) };
-        for name in names(image) {
-            let matches = value(image, &name, "match");
+        for name in subscription_names(image) {
+            let matches = config_value(image, &name, "match");
             let is_match = split_list(&matches).all(|part| {
                 let Ok((key, expression)) = parse_match(part) else { return false };
-                attribute(key).is_some_and(|value| expression.is_match(&value))
+                attribute(key).is_some_and(|config_value| expression.is_match(&config_value))
             });
-            let metrics = value(image, &name, "metrics");
+            let metrics = config_value(image, &name, "metrics");
             if is_match && split_list(&metrics).next().is_some() {
                 requested.metrics.extend(split_list(&metrics).map(str::to_owned));
-                let interval_ms = value(image, &name, "interval.ms").trim().parse().unwrap_or(requested.interval_ms);
+                let interval_ms =
+                    config_value(image, &name, "interval.ms").trim().parse().unwrap_or(requested.interval_ms);
                 requested.interval_ms = requested.interval_ms.min(interval_ms);
             }
         }

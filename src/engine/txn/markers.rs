@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// The source of a request for markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MarkerRequester {
+pub(crate) enum TxnMarkerRequester {
     Client(RequestToken),
     /// The coordinator on another broker.
     Peer(BrokerId, u64),
@@ -25,7 +25,7 @@ pub(crate) enum MarkerRequester {
 
 /// One marker in one partition, by its indexes in a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MarkerId {
+pub struct TxnMarkerId {
     /// The request.
     pub write: u64,
     /// The marker's index in the request.
@@ -35,8 +35,8 @@ pub struct MarkerId {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct MarkerWrite {
-    pub(crate) requester: MarkerRequester,
+pub(crate) struct PendingMarkerWrite {
+    pub(crate) requester: TxnMarkerRequester,
     pub(crate) markers: Vec<TxnMarker>,
     pub(crate) results: Vec<Vec<ErrorCode>>,
     pub(crate) left: usize,
@@ -44,8 +44,8 @@ pub(crate) struct MarkerWrite {
 
 /// All requests for markers in progress.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct MarkerWrites {
-    pub(crate) writes: BTreeMap<u64, MarkerWrite>,
+pub(crate) struct PendingMarkerWrites {
+    pub(crate) writes: BTreeMap<u64, PendingMarkerWrite>,
     pub(crate) last: u64,
 }
 

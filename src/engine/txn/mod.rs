@@ -1,5 +1,5 @@
 //! Transaction coordination (KIP-98, KIP-360, KIP-890): a broker coordinates the transactional ids whose partition of `__transaction_state` it leads.
-//! There is one [`TransactionShard`] per partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators (`markers.rs`), and
+//! There is one [`TxnCoordinatorShard`] per partition, hosted by `engine/coordinator/`. Related: markers that are written for coordinators (`markers.rs`), and
 //! requests from leaders whether a partition is in a transaction (`verification.rs`).
 //!
 //! As for groups, a decision creates records, which go through the replicated log and are executed when they are committed. `metadata.rs` has the
@@ -22,22 +22,22 @@ pub(crate) mod verification;
 pub(crate) mod tests;
 
 use crate::controller::image::MetadataImage;
-use crate::coordinator::{CoordinatorContext, Coordinators, DeferredResponse};
+use crate::coordinator::{CoordinatorContext, CoordinatorShards, DeferredResponse};
 use crate::io::{Ctx, RequestToken};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-pub(crate) use requests::{AddPartitionsResult, AddRequester, TxnMessage};
-use shard::TransactionShard;
+pub(crate) use requests::{AddPartitionsRequester, AddPartitionsResult, OutgoingTxnMessage};
+use shard::TxnCoordinatorShard;
 
 /// The topic with the state of transactional ids.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// All coordinators of transactions on a broker.
-pub type TransactionCoordinators = Coordinators<TransactionShard>;
+pub type TransactionCoordinators = CoordinatorShards<TxnCoordinatorShard>;
 
 /// What happens when a state is committed, or its write fails.
 #[derive(Debug, Clone)]
-pub enum AfterCommit {
+pub enum TxnWriteFollowUp {
     /// Sends a response: this one, or one with the error of the write.
     Respond {
         token: RequestToken,
@@ -68,8 +68,8 @@ impl TransactionCoordinators {
         number: u64,
         results: Option<&[Vec<ErrorCode>]>,
     ) {
-        let Some(sent) = self.shared.take_sent(number) else { return };
-        self.with_partition(cx, context, sent.shard, |shard, cx, _| {
+        let Some(sent) = self.shared.take_sent_markers(number) else { return };
+        self.with_partition_shard(cx, context, sent.shard, |shard, cx, _| {
             for (at, (id, marker)) in sent.markers.iter().enumerate() {
                 let results = results.and_then(|results| results.get(at)).map_or(&[][..], Vec::as_slice);
                 shard.on_marker_results(cx, id, marker, results);

@@ -3,8 +3,8 @@
 use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::rpc::{Rpc, RpcPurpose};
-use crate::txn::markers::MarkerRequester;
-use crate::txn::{AddPartitionsResult, AddRequester, TxnMessage};
+use crate::txn::markers::TxnMarkerRequester;
+use crate::txn::{AddPartitionsRequester, AddPartitionsResult, OutgoingTxnMessage};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
 
@@ -24,34 +24,39 @@ impl Broker {
         has_any
     }
 
-    fn send_transaction_message(&mut self, cx: &mut Ctx, message: TxnMessage) {
+    fn send_transaction_message(&mut self, cx: &mut Ctx, message: OutgoingTxnMessage) {
         match message {
-            TxnMessage::Markers { to, number, markers } if to == self.config.broker => {
-                self.write_markers(cx, MarkerRequester::Local(number), markers);
+            OutgoingTxnMessage::Markers { to, number, markers } if to == self.config.broker => {
+                self.write_markers(cx, TxnMarkerRequester::Local(number), markers);
             }
-            TxnMessage::Markers { to, number, markers } => {
+            OutgoingTxnMessage::Markers { to, number, markers } => {
                 let request = PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers });
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
                 self.rpc.send(cx, to, RpcPurpose::TxnMarkers(number), request, timeout_ms);
             }
-            TxnMessage::Added { requester, results } => self.respond_add_partitions(cx, requester, results),
+            OutgoingTxnMessage::Added { requester, results } => self.respond_add_partitions(cx, requester, results),
         }
     }
 
-    fn respond_add_partitions(&mut self, cx: &mut Ctx, requester: AddRequester, results: Vec<AddPartitionsResult>) {
+    fn respond_add_partitions(
+        &mut self,
+        cx: &mut Ctx,
+        requester: AddPartitionsRequester,
+        results: Vec<AddPartitionsResult>,
+    ) {
         let flat = |results: Vec<AddPartitionsResult>| -> Vec<ErrorCode> {
             results.into_iter().flat_map(|added| added.results).map(|(_, error)| error).collect()
         };
         match requester {
-            AddRequester::Client(token, version) => {
+            AddPartitionsRequester::Client(token, version) => {
                 let response = crate::api::add_partitions_to_txn::build_response(version, results);
                 cx.respond(token, response);
             }
-            AddRequester::Peer(broker, correlation_id) => {
+            AddPartitionsRequester::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
                 Rpc::respond(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
             }
-            AddRequester::Local(number) => self.on_verified(cx, number, Some(flat(results))),
+            AddPartitionsRequester::Local(number) => self.on_verified(cx, number, Some(flat(results))),
         }
     }
 

@@ -4,7 +4,7 @@
 //! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_length, put_string, put_varint};
 use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,14 +19,14 @@ const CLIENT_VERSION: u32 = 2;
 
 /// A record of the topic: a transactional id with its state; `None` is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransactionRecord {
+pub struct TransactionLogRecord {
     /// The transactional id.
     pub id: Arc<str>,
     /// Its state.
     pub value: Option<TransactionMetadata>,
 }
 
-impl TransactionRecord {
+impl TransactionLogRecord {
     pub fn key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(4 + self.id.len());
         to.put_i16(KEY_VERSION);
@@ -44,16 +44,16 @@ impl TransactionRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionRecord>, MalformedRecordError> {
-        let mut key = FieldReader::for_key(key);
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, MalformedRecordError> {
+        let mut key = RecordFieldReader::for_key(key);
         if key.int16()? != KEY_VERSION {
             return Ok(None);
         }
         let id = key.string()?;
-        let Some(bytes) = value else { return Ok(Some(TransactionRecord { id, value: None })) };
-        let (version, mut from) = FieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+        let Some(bytes) = value else { return Ok(Some(TransactionLogRecord { id, value: None })) };
+        let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
         let is_known = version <= VALUE_VERSION;
-        is_known.then(|| Ok(TransactionRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
+        is_known.then(|| Ok(TransactionLogRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
     }
 }
 
@@ -86,8 +86,11 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
         (NEXT_PRODUCER_ID, value.next_producer_id != NO_PRODUCER),
         (CLIENT_VERSION, value.client_version != 0),
     ];
-    put_varint(&mut to, u32::try_from(tagged.iter().filter(|(_, is_there)| *is_there).count()).expect("three at most"));
-    for (tag, _) in tagged.into_iter().filter(|(_, is_there)| *is_there) {
+    put_varint(
+        &mut to,
+        u32::try_from(tagged.iter().filter(|(_, is_present)| *is_present).count()).expect("three at most"),
+    );
+    for (tag, _) in tagged.into_iter().filter(|(_, is_present)| *is_present) {
         put_varint(&mut to, tag);
         match tag {
             CLIENT_VERSION => {
@@ -104,7 +107,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.freeze()
 }
 
-fn decode_value(from: &mut FieldReader) -> Result<TransactionMetadata, MalformedRecordError> {
+fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, MalformedRecordError> {
     let producer_id = from.int64()?;
     let producer_epoch = from.int16()?;
     let timeout_ms = from.int32()?;
@@ -133,7 +136,7 @@ fn decode_value(from: &mut FieldReader) -> Result<TransactionMetadata, Malformed
         client_version: 0,
     };
     for (tag, bytes) in from.tagged_fields()? {
-        let mut value = FieldReader::flexible(bytes);
+        let mut value = RecordFieldReader::flexible(bytes);
         match tag {
             PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.int64()?,
             NEXT_PRODUCER_ID => found.next_producer_id = value.int64()?,
@@ -148,7 +151,7 @@ fn decode_value(from: &mut FieldReader) -> Result<TransactionMetadata, Malformed
 mod tests {
     use super::*;
 
-    fn record() -> TransactionRecord {
+    fn record() -> TransactionLogRecord {
         let value = TransactionMetadata {
             producer_id: 258,
             previous_producer_id: NO_PRODUCER,
@@ -162,7 +165,7 @@ mod tests {
             updated_at_ms: 6,
             client_version: 2,
         };
-        TransactionRecord { id: Arc::from("t"), value: Some(value) }
+        TransactionLogRecord { id: Arc::from("t"), value: Some(value) }
     }
 
     #[test]
@@ -175,35 +178,39 @@ mod tests {
         bytes.extend([0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 5]);
         bytes.extend([2, 1, 8, 0, 0, 0, 0, 0, 0, 0, 7, 2, 2, 0, 2]);
         assert_eq!(record.value().expect("a value")[..], bytes);
-        let read = TransactionRecord::read(&record.key(), record.value().as_deref()).expect("well formed");
+        let read = TransactionLogRecord::decode(&record.key(), record.value().as_deref()).expect("well formed");
         assert_eq!(read, Some(record));
     }
 
     #[test]
-    fn version_zero_is_read_and_what_is_unknown_passed_over() {
+    fn version_zero_is_read_and_unknown_types_are_skipped() {
         let mut bytes = vec![0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 0, 3];
         bytes.extend(60_000_i32.to_be_bytes());
         bytes.extend([1, 0, 0, 0, 1, 0, 1, b'a', 0, 0, 0, 1, 0, 0, 0, 9]);
         bytes.extend([0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 5]);
-        let read = TransactionRecord::read(&record().key(), Some(&bytes)).expect("well formed").expect("known");
+        let read = TransactionLogRecord::decode(&record().key(), Some(&bytes)).expect("well formed").expect("known");
         let value = read.value.expect("a value");
         assert_eq!((value.status, value.client_version), (TransactionStatus::Ongoing, 0));
         assert_eq!(value.partitions, BTreeSet::from([(Arc::from("a"), 9)]));
-        assert_eq!(TransactionRecord::read(&[0, 1, 0, 1, b't'], None), Ok(None));
-        assert_eq!(TransactionRecord::read(&record().key(), Some(&[0, 2])), Ok(None));
-        let tombstone = TransactionRecord { id: Arc::from("t"), value: None };
-        assert_eq!(TransactionRecord::read(&tombstone.key(), None), Ok(Some(tombstone)));
+        assert_eq!(TransactionLogRecord::decode(&[0, 1, 0, 1, b't'], None), Ok(None));
+        assert_eq!(TransactionLogRecord::decode(&record().key(), Some(&[0, 2])), Ok(None));
+        let tombstone = TransactionLogRecord { id: Arc::from("t"), value: None };
+        assert_eq!(TransactionLogRecord::decode(&tombstone.key(), None), Ok(Some(tombstone)));
     }
 
     #[test]
     fn truncated_bytes_are_rejected() {
         let (key, value) = (record().key(), record().value().expect("a value"));
         for cut in 0..value.len() {
-            assert_eq!(TransactionRecord::read(&key, Some(&value[..cut])), Err(MalformedRecordError), "cut at {cut}");
+            assert_eq!(
+                TransactionLogRecord::decode(&key, Some(&value[..cut])),
+                Err(MalformedRecordError),
+                "cut at {cut}"
+            );
         }
         for cut in 0..key.len() {
             assert_eq!(
-                TransactionRecord::read(&key[..cut], Some(&value)),
+                TransactionLogRecord::decode(&key[..cut], Some(&value)),
                 Err(MalformedRecordError),
                 "key cut at {cut}"
             );

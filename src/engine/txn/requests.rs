@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// A part of an AddPartitionsToTxn that is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct CompletedAdd {
+pub(crate) struct CompletedAddPartitions {
     pub request: u64,
     /// Which of its transactions.
     pub index: usize,
@@ -20,7 +20,7 @@ pub(crate) struct CompletedAdd {
 
 /// The origin of a request to add partitions to transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AddRequester {
+pub(crate) enum AddPartitionsRequester {
     /// A client, in a version of the API.
     Client(RequestToken, i16),
     /// Another broker.
@@ -39,7 +39,7 @@ pub(crate) struct AddPartitionsResult {
 
 /// A message from a coordinator.
 #[derive(Debug, Clone)]
-pub(crate) enum TxnMessage {
+pub(crate) enum OutgoingTxnMessage {
     /// Markers for a broker; the response has this number.
     Markers {
         /// The broker that leads the partitions.
@@ -48,19 +48,19 @@ pub(crate) enum TxnMessage {
         markers: Vec<TxnMarker>,
     },
     /// An AddPartitionsToTxn is done.
-    Added { requester: AddRequester, results: Vec<AddPartitionsResult> },
+    Added { requester: AddPartitionsRequester, results: Vec<AddPartitionsResult> },
 }
 
 #[derive(Debug, Clone)]
-struct PendingAdd {
-    requester: AddRequester,
+struct PendingAddPartitions {
+    requester: AddPartitionsRequester,
     results: Vec<AddPartitionsResult>,
     left: usize,
 }
 
 /// Markers that were sent, without a response yet.
 #[derive(Debug, Clone)]
-pub(super) struct SentMarkers {
+pub(super) struct InFlightTxnMarkers {
     /// The partition of the coordinator that sent them.
     pub shard: i32,
     /// The markers, with the transactional ids that they belong to.
@@ -70,24 +70,24 @@ pub(super) struct SentMarkers {
 /// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests, sent markers, and
 /// outgoing messages.
 #[derive(Debug, Clone, Default)]
-pub struct TransactionRequests {
-    adds: BTreeMap<u64, PendingAdd>,
-    sent: BTreeMap<u64, SentMarkers>,
+pub struct PendingTxnRequests {
+    adds: BTreeMap<u64, PendingAddPartitions>,
+    sent: BTreeMap<u64, InFlightTxnMarkers>,
     last: u64,
-    outgoing: Vec<TxnMessage>,
+    outgoing: Vec<OutgoingTxnMessage>,
 }
 
-impl TransactionRequests {
+impl PendingTxnRequests {
     /// Adds a coordinator's markers for a broker.
     pub(super) fn queue_markers(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
         self.last += 1;
         let to_send = markers.iter().map(|(_, marker)| marker.clone()).collect();
-        self.sent.insert(self.last, SentMarkers { shard, markers });
-        self.outgoing.push(TxnMessage::Markers { to, number: self.last, markers: to_send });
+        self.sent.insert(self.last, InFlightTxnMarkers { shard, markers });
+        self.outgoing.push(OutgoingTxnMessage::Markers { to, number: self.last, markers: to_send });
     }
 
     /// Removes and returns sent markers after a response or a failure.
-    pub(super) fn take_sent(&mut self, number: u64) -> Option<SentMarkers> {
+    pub(super) fn take_sent_markers(&mut self, number: u64) -> Option<InFlightTxnMarkers> {
         self.sent.remove(&number)
     }
 
@@ -97,12 +97,16 @@ impl TransactionRequests {
     }
 
     /// Registers an AddPartitionsToTxn and returns its number. It is done with its last transaction.
-    pub(crate) fn begin_add(&mut self, requester: AddRequester, results: Vec<AddPartitionsResult>) -> u64 {
+    pub(crate) fn begin_add_partitions(
+        &mut self,
+        requester: AddPartitionsRequester,
+        results: Vec<AddPartitionsResult>,
+    ) -> u64 {
         self.last += 1;
         let left = results.len();
-        self.adds.insert(self.last, PendingAdd { requester, results, left });
+        self.adds.insert(self.last, PendingAddPartitions { requester, results, left });
         if left == 0 {
-            self.finish_add(self.last);
+            self.finish_add_partitions(self.last);
         }
         self.last
     }
@@ -122,24 +126,24 @@ impl TransactionRequests {
         }
         add.left -= 1;
         if add.left == 0 {
-            self.finish_add(request);
+            self.finish_add_partitions(request);
         }
     }
 
     /// Transactions of such requests are done.
-    pub(super) fn complete_adds(&mut self, done: Vec<CompletedAdd>) {
-        for CompletedAdd { request, index, error } in done {
+    pub(super) fn complete_adds(&mut self, done: Vec<CompletedAddPartitions>) {
+        for CompletedAddPartitions { request, index, error } in done {
             self.set_add_results(request, index, |_| error);
         }
     }
 
-    fn finish_add(&mut self, request: u64) {
-        let add = self.adds.remove(&request).expect("a request that is under way");
-        self.outgoing.push(TxnMessage::Added { requester: add.requester, results: add.results });
+    fn finish_add_partitions(&mut self, request: u64) {
+        let add = self.adds.remove(&request).expect("a request that is in progress");
+        self.outgoing.push(OutgoingTxnMessage::Added { requester: add.requester, results: add.results });
     }
 
     /// Removes and returns the coordinators' messages.
-    pub(crate) fn take_outgoing(&mut self) -> Vec<TxnMessage> {
+    pub(crate) fn take_outgoing(&mut self) -> Vec<OutgoingTxnMessage> {
         std::mem::take(&mut self.outgoing)
     }
 }

@@ -2,13 +2,13 @@
 //!
 //! Clients that do not know PRODUCER_FENCED get INVALID_PRODUCER_EPOCH (KIP-588; `KafkaApis`).
 
-use crate::coordinator::SetError;
+use crate::coordinator::SetResponseError;
 use kafka_protocol::messages::{AddOffsetsToTxnResponse, EndTxnResponse, InitProducerIdResponse, ProducerId};
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first versions whose clients know PRODUCER_FENCED.
-const INIT_FENCED_FROM: i16 = 4;
-const FENCED_FROM: i16 = 2;
+const INIT_FENCED_MIN_VERSION: i16 = 4;
+const FENCED_MIN_VERSION: i16 = 2;
 /// The first version of EndTxn whose response has producer id and epoch.
 const END_HAS_PRODUCER_FROM: i16 = 5;
 
@@ -19,13 +19,13 @@ pub fn error_for_version(error: ErrorCode, version: i16, fenced_from: i16) -> Er
 
 /// The error code for AddPartitionsToTxn, AddOffsetsToTxn and EndTxn.
 pub fn txn_error_for_version(error: ErrorCode, version: i16) -> ErrorCode {
-    error_for_version(error, version, FENCED_FROM)
+    error_for_version(error, version, FENCED_MIN_VERSION)
 }
 
 /// The response to InitProducerId.
 pub fn init_producer_id_response(version: i16, result: Result<(i64, i16), ErrorCode>) -> InitProducerIdResponse {
     let (error, (id, epoch)) = split_result(result);
-    let error = error_for_version(error, version, INIT_FENCED_FROM);
+    let error = error_for_version(error, version, INIT_FENCED_MIN_VERSION);
     let response = InitProducerIdResponse::default().with_error_code(error.code());
     response.with_producer_id(ProducerId(id)).with_producer_epoch(epoch)
 }
@@ -53,7 +53,7 @@ fn split_result(result: Result<(i64, i16), ErrorCode>) -> (ErrorCode, (i64, i16)
 
 // The errors of writes are the same in all versions.
 
-impl SetError for InitProducerIdResponse {
+impl SetResponseError for InitProducerIdResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.producer_id = ProducerId(-1);
@@ -61,13 +61,13 @@ impl SetError for InitProducerIdResponse {
     }
 }
 
-impl SetError for AddOffsetsToTxnResponse {
+impl SetResponseError for AddOffsetsToTxnResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
     }
 }
 
-impl SetError for EndTxnResponse {
+impl SetResponseError for EndTxnResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.producer_id = ProducerId(-1);

@@ -8,15 +8,15 @@
 //!   new coordinator continues from the state in the log.
 
 use crate::coordinator::deferred_response::map_write_error;
-use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
+use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorShard};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, TransactionEvent};
 use crate::time::Instant;
 use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
-use crate::txn::record::TransactionRecord;
-use crate::txn::requests::{CompletedAdd, TransactionRequests};
-use crate::txn::{AfterCommit, TRANSACTIONS_TOPIC};
+use crate::txn::record::TransactionLogRecord;
+use crate::txn::requests::{CompletedAddPartitions, PendingTxnRequests};
+use crate::txn::{TRANSACTIONS_TOPIC, TxnWriteFollowUp};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -30,38 +30,38 @@ const MARKER_RETRY_MS: u64 = 50;
 
 /// The markers of a transaction that is ending.
 #[derive(Debug, Clone, Default)]
-struct PendingMarkers {
+struct PendingTxnMarkers {
     /// Still to be sent.
     unsent: BTreeSet<TopicPartition>,
     /// Sent, without a response yet.
     in_flight: BTreeSet<TopicPartition>,
-    /// When the `left` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
+    /// When the `unsent` ones are sent again. There is one timer for all: with one per response, each refusal would double the requests.
     retry_at: Option<Instant>,
 }
 
 /// One transactional id.
 #[derive(Debug, Clone, Default)]
-struct TransactionEntry {
+struct TransactionalIdEntry {
     /// The state from the log; `None` after it was removed.
     state: Option<TransactionMetadata>,
     /// If the state is uncommitted: the high watermark that commits it, and the last committed state.
     pending: Option<(i64, Option<TransactionMetadata>)>,
-    markers: Option<PendingMarkers>,
+    markers: Option<PendingTxnMarkers>,
     /// A start time in the future, from a broker with a wrong clock, and the time from which the transaction counts as open.
     future_start: Option<(i64, i64)>,
 }
 
-impl TransactionEntry {
+impl TransactionalIdEntry {
     /// Whether its transaction has exceeded its timeout. If its start time is in the future, the time since that was noticed counts. Otherwise
     /// the transaction would stay open for as long as the previous coordinator's clock was ahead.
     fn is_overdue(&mut self, now_ms: i64) -> bool {
         let Some(state) = &self.state else { return false };
-        let began_at_ms = state.started_at_ms;
-        self.future_start = self.future_start.filter(|(future_start, _)| *future_start == began_at_ms);
-        if began_at_ms > now_ms && self.future_start.is_none_or(|(_, since)| since > now_ms) {
-            self.future_start = Some((began_at_ms, now_ms));
+        let started_at_ms = state.started_at_ms;
+        self.future_start = self.future_start.filter(|(future_start, _)| *future_start == started_at_ms);
+        if started_at_ms > now_ms && self.future_start.is_none_or(|(_, since)| since > now_ms) {
+            self.future_start = Some((started_at_ms, now_ms));
         }
-        let since_ms = self.future_start.map_or(began_at_ms, |(_, since)| since);
+        let since_ms = self.future_start.map_or(started_at_ms, |(_, since)| since);
         state.is_timed_out(now_ms.saturating_sub(since_ms))
     }
 }
@@ -71,19 +71,19 @@ type MarkersByBroker = BTreeMap<BrokerId, Vec<(Arc<str>, TxnMarker)>>;
 
 /// The transaction coordinator of one partition of `__transaction_state`, with the states of its transactional ids.
 #[derive(Debug, Clone)]
-pub struct TransactionShard {
-    partition: CoordinatorPartition<AfterCommit>,
-    entries: BTreeMap<Arc<str>, TransactionEntry>,
+pub struct TxnCoordinatorShard {
+    partition: CoordinatorPartition<TxnWriteFollowUp>,
+    entries: BTreeMap<Arc<str>, TransactionalIdEntry>,
     /// Uncommitted writes: the high watermark that commits each, and its transactional id.
     uncommitted: VecDeque<(i64, Arc<str>)>,
     /// Transactional ids whose markers are to be sent now.
     to_send: BTreeSet<Arc<str>>,
     retries: BTreeSet<(Instant, Arc<str>)>,
     sweep_at: Instant,
-    done: Vec<CompletedAdd>,
+    done: Vec<CompletedAddPartitions>,
 }
 
-impl TransactionShard {
+impl TxnCoordinatorShard {
     pub fn id(&self) -> PartitionId {
         self.partition.id()
     }
@@ -94,7 +94,7 @@ impl TransactionShard {
     }
 
     /// The committed state of each transactional id, by name.
-    pub fn committed(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
+    pub fn committed_states(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
         self.entries.iter().filter_map(|(id, entry)| {
             let visible = match &entry.pending {
                 Some((_, before)) => before.as_ref(),
@@ -105,7 +105,7 @@ impl TransactionShard {
     }
 
     /// The latest state of each transactional id, committed or not, by name.
-    pub fn appended(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
+    pub fn latest_states(&self) -> impl Iterator<Item = (&Arc<str>, &TransactionMetadata)> {
         self.entries.iter().filter_map(|(id, entry)| Some((id, entry.state.as_ref()?)))
     }
 
@@ -146,7 +146,7 @@ impl TransactionShard {
     /// an earlier coordinator's write is committed.
     pub(crate) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         let pending = self.entries.get(id).and_then(|entry| entry.pending.as_ref());
-        if pending.is_some_and(|(end, _)| self.partition.is_inherited(*end)) {
+        if pending.is_some_and(|(end, _)| self.partition.was_loaded(*end)) {
             return Err(ErrorCode::CoordinatorLoadInProgress);
         }
         self.committed_state(id).ok_or(ErrorCode::InvalidProducerIdMapping)
@@ -200,15 +200,15 @@ impl TransactionShard {
                 by_broker.entry(leader).or_default().push((Arc::clone(&id), marker));
             }
             if !markers.unsent.is_empty() {
-                self.retry_later(cx, &id);
+                self.retry_markers_later(cx, &id);
             } else if markers.in_flight.is_empty() {
-                self.complete(cx, context, &id);
+                self.complete_transaction(cx, context, &id);
             }
         }
         by_broker
     }
 
-    fn retry_later(&mut self, cx: &Ctx, id: &Arc<str>) {
+    fn retry_markers_later(&mut self, cx: &Ctx, id: &Arc<str>) {
         let Some(markers) = self.entries.get_mut(id).and_then(|entry| entry.markers.as_mut()) else { return };
         if markers.retry_at.is_none() {
             let at = cx.now.plus_millis(MARKER_RETRY_MS);
@@ -218,16 +218,16 @@ impl TransactionShard {
     }
 
     /// Completes a transaction whose markers are all written.
-    fn complete(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
+    fn complete_transaction(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
         let entry = &self.entries[id];
         let Some(state) = entry.state.as_ref().filter(|_| entry.pending.is_none()) else { return };
         let complete = state.complete(cx.wall.0);
         let commits = complete.status == TransactionStatus::CompleteCommit;
-        if self.write(cx, context, id, Some(complete), AfterCommit::Nothing) {
+        if self.write_state(cx, context, id, Some(complete), TxnWriteFollowUp::Nothing) {
             let event = TransactionEvent::Ended { transactional_id: id.to_string(), commits };
             cx.emit(EventKind::Transaction(event));
         } else {
-            self.retry_later(cx, id);
+            self.retry_markers_later(cx, id);
         }
     }
 
@@ -257,7 +257,7 @@ impl TransactionShard {
             }
         }
         if !markers.unsent.is_empty() {
-            self.retry_later(cx, id);
+            self.retry_markers_later(cx, id);
         } else if markers.in_flight.is_empty() {
             self.to_send.insert(Arc::clone(id));
         }
@@ -282,27 +282,27 @@ impl TransactionShard {
                 context.producer_ids.request_block();
                 continue;
             };
-            if self.write(cx, context, &id, Some(fenced), AfterCommit::Nothing) {
+            if self.write_state(cx, context, &id, Some(fenced), TxnWriteFollowUp::Nothing) {
                 let event = TransactionEvent::TimedOut { transactional_id: id.to_string() };
                 cx.emit(EventKind::Transaction(event));
             }
         }
         for id in expired {
-            self.write(cx, context, &id, None, AfterCommit::Nothing);
+            self.write_state(cx, context, &id, None, TxnWriteFollowUp::Nothing);
         }
     }
 
     /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded. `after` waits for
     /// the commit.
-    pub(crate) fn write(
+    pub(crate) fn write_state(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         state: Option<TransactionMetadata>,
-        after: AfterCommit,
+        after: TxnWriteFollowUp,
     ) -> bool {
-        let record = TransactionRecord { id: Arc::clone(id), value: state };
+        let record = TransactionLogRecord { id: Arc::clone(id), value: state };
         let mut builder = BatchBuilder::new();
         builder.push(cx.wall.0, Some(&record.key()), record.value().as_deref(), &[]);
         let appended = match builder.build() {
@@ -324,27 +324,35 @@ impl TransactionShard {
     }
 
     /// Handles what depends on a write that is committed or has failed.
-    fn complete_write(&mut self, cx: &mut Ctx, after: AfterCommit, result: Result<(), ErrorCode>) {
+    fn complete_write(&mut self, cx: &mut Ctx, after: TxnWriteFollowUp, result: Result<(), ErrorCode>) {
         let result = result.map_err(map_write_error);
         match after {
-            AfterCommit::Respond { token, response } => cx.respond(token, response.into_response(result)),
-            AfterCommit::CompleteAdd { request, index } => {
-                self.done.push(CompletedAdd { request, index, error: result.err().unwrap_or(ErrorCode::None) });
+            TxnWriteFollowUp::Respond { token, response } => cx.respond(token, response.into_response(result)),
+            TxnWriteFollowUp::CompleteAdd { request, index } => {
+                self.done.push(CompletedAddPartitions {
+                    request,
+                    index,
+                    error: result.err().unwrap_or(ErrorCode::None),
+                });
             }
-            AfterCommit::Nothing => {}
+            TxnWriteFollowUp::Nothing => {}
         }
     }
 }
 
-impl Coordinator for TransactionShard {
+impl CoordinatorShard for TxnCoordinatorShard {
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
     const LOADING_REASON: &'static str = "a transaction coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "a transaction's write times out";
-    type FollowUp = AfterCommit;
-    type Shared = TransactionRequests;
+    type FollowUp = TxnWriteFollowUp;
+    type Shared = PendingTxnRequests;
 
-    fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<AfterCommit>) -> TransactionShard {
-        TransactionShard {
+    fn new(
+        cx: &Ctx,
+        context: &CoordinatorContext,
+        partition: CoordinatorPartition<TxnWriteFollowUp>,
+    ) -> TxnCoordinatorShard {
+        TxnCoordinatorShard {
             partition,
             entries: BTreeMap::new(),
             uncommitted: VecDeque::new(),
@@ -355,23 +363,23 @@ impl Coordinator for TransactionShard {
         }
     }
 
-    fn partition(&self) -> &CoordinatorPartition<AfterCommit> {
+    fn partition(&self) -> &CoordinatorPartition<TxnWriteFollowUp> {
         &self.partition
     }
 
-    fn partition_mut(&mut self) -> &mut CoordinatorPartition<AfterCommit> {
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<TxnWriteFollowUp> {
         &mut self.partition
     }
 
     fn replay(&mut self, batch: &Batch) {
-        let Ok(found) = records::iterate(batch) else { return };
+        let Ok(found) = records::iter_records(batch) else { return };
         if batch.header.is_control() {
             return;
         }
         for record in found.map_while(Result::ok) {
             let Some(key) = record.key else { continue };
             // Skips records that cannot be read: no transaction here could use them.
-            if let Ok(Some(read)) = TransactionRecord::read(&key, record.value.as_deref()) {
+            if let Ok(Some(read)) = TransactionLogRecord::decode(&key, record.value.as_deref()) {
                 self.apply(batch.header.next_offset(), &read.id, read.value);
             }
         }
@@ -405,7 +413,7 @@ impl Coordinator for TransactionShard {
                 Some(state) if state.status.is_prepared() => {
                     let commits = state.status == TransactionStatus::PrepareCommit;
                     entry.markers =
-                        Some(PendingMarkers { unsent: state.partitions.clone(), ..PendingMarkers::default() });
+                        Some(PendingTxnMarkers { unsent: state.partitions.clone(), ..PendingTxnMarkers::default() });
                     let event = TransactionEvent::Ending { transactional_id: id.to_string(), commits };
                     cx.emit(EventKind::Transaction(event));
                     self.to_send.insert(id);
@@ -419,7 +427,7 @@ impl Coordinator for TransactionShard {
         &mut self,
         cx: &mut Ctx,
         _context: &mut CoordinatorContext,
-        after: AfterCommit,
+        after: TxnWriteFollowUp,
         result: Result<(), ErrorCode>,
     ) {
         self.complete_write(cx, after, result);
@@ -451,22 +459,22 @@ impl Coordinator for TransactionShard {
         }
     }
 
-    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, common: &mut TransactionRequests) {
+    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut PendingTxnRequests) {
         let number = self.id().partition;
         for (to, markers) in self.take_markers(cx, context) {
-            common.queue_markers(to, number, markers);
+            shared.queue_markers(to, number, markers);
         }
-        common.complete_adds(std::mem::take(&mut self.done));
+        shared.complete_adds(std::mem::take(&mut self.done));
     }
 
-    fn unload(mut self, cx: &mut Ctx, common: &mut TransactionRequests) {
+    fn unload(mut self, cx: &mut Ctx, shared: &mut PendingTxnRequests) {
         let id = self.id();
-        for after in self.partition.take_waiting() {
+        for after in self.partition.take_follow_ups() {
             self.complete_write(cx, after, Err(ErrorCode::NotCoordinator));
         }
         cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorUnloaded { partition: id }));
-        common.complete_adds(self.done);
-        common.drop_sent_by(id.partition);
+        shared.complete_adds(self.done);
+        shared.drop_sent_by(id.partition);
     }
 }
 
@@ -481,11 +489,11 @@ mod tests {
             started_at_ms: 100_000,
             ..TransactionMetadata::new(7, 1_000, 0)
         };
-        let mut entry = TransactionEntry { state: Some(ongoing.clone()), ..TransactionEntry::default() };
+        let mut entry = TransactionalIdEntry { state: Some(ongoing.clone()), ..TransactionalIdEntry::default() };
         assert!(!entry.is_overdue(40_000) && !entry.is_overdue(41_000) && entry.is_overdue(41_001));
         entry.state = Some(TransactionMetadata { started_at_ms: 41_500, ..ongoing.clone() });
         assert!(!entry.is_overdue(42_500) && entry.is_overdue(42_501));
-        let mut entry = TransactionEntry { state: Some(ongoing), ..TransactionEntry::default() };
+        let mut entry = TransactionalIdEntry { state: Some(ongoing), ..TransactionalIdEntry::default() };
         assert!(!entry.is_overdue(101_000) && entry.is_overdue(101_001));
     }
 }

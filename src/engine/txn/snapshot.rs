@@ -24,14 +24,14 @@ impl TransactionSnapshot {
 impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
     pub fn snapshot(&self) -> Vec<TransactionSnapshot> {
-        let of = |shard: &super::shard::TransactionShard| {
+        let of = |shard: &super::shard::TxnCoordinatorShard| {
             let partition = shard.id().partition;
             let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionSnapshot {
                 id: Arc::clone(id),
                 partition,
                 state: state.clone(),
             };
-            shard.committed().map(one).collect::<Vec<_>>()
+            shard.committed_states().map(one).collect::<Vec<_>>()
         };
         self.shards().flat_map(of).collect()
     }

@@ -8,7 +8,7 @@
 
 use crate::api::RequestContext;
 use crate::io::Wake;
-use crate::replica::verification::VerificationRequest;
+use crate::replica::verification::TxnVerificationRequest;
 use crate::time::Instant;
 use kafka_protocol::messages::{ProduceRequest, TxnOffsetCommitRequest};
 use kafkarium_protocol::ids::ConnectionId;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A client's request that may have to wait.
 #[derive(Debug, Clone)]
-pub(crate) struct DeferredRequest {
+pub(crate) struct DeferredTxnRequest {
     pub caller: RequestContext,
     pub request: TransactionalRequest,
 }
@@ -31,24 +31,24 @@ pub(crate) enum TransactionalRequest {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct PendingVerification {
-    pub(crate) deferred: DeferredRequest,
-    pub(crate) verification: VerificationRequest,
+pub(crate) struct PendingTxnVerification {
+    pub(crate) deferred: DeferredTxnRequest,
+    pub(crate) verification: TxnVerificationRequest,
     pub(crate) retry_until: Instant,
 }
 
 /// All requests that wait for a coordinator to verify their transaction.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PendingVerifications {
-    pub(crate) pending: BTreeMap<u64, PendingVerification>,
+pub(crate) struct PendingTxnVerifications {
+    pub(crate) pending: BTreeMap<u64, PendingTxnVerification>,
     pub(crate) last: u64,
     /// Verifications that will be retried.
     pub(crate) retries: BTreeSet<(Instant, u64)>,
     /// Connections with a waiting request, and their later requests.
-    pub(crate) queued: BTreeMap<ConnectionId, VecDeque<DeferredRequest>>,
+    pub(crate) queued: BTreeMap<ConnectionId, VecDeque<DeferredTxnRequest>>,
 }
 
-impl PendingVerifications {
+impl PendingTxnVerifications {
     /// How many wait.
     pub fn len(&self) -> usize {
         self.pending.len() + self.queued.values().map(VecDeque::len).sum::<usize>()

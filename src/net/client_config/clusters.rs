@@ -34,7 +34,7 @@ pub struct ClusterEntry {
     pub is_read_only: Option<bool>,
 }
 
-/// The file.
+/// The parsed `clusters.toml`, with its comments.
 #[derive(Debug)]
 pub struct ClustersFile {
     path: PathBuf,
@@ -48,9 +48,10 @@ impl ClustersFile {
     /// Why it cannot be read.
     pub fn open() -> Result<ClustersFile, String> {
         let named = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
-        let usual = || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
-        let path =
-            named.or_else(usual).ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
+        let default_path = || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
+        let path = named
+            .or_else(default_path)
+            .ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
         ClustersFile::read(&path)
     }
 
@@ -81,7 +82,7 @@ impl ClustersFile {
         let entry = |(name, item): (&str, &Item)| {
             let table = item.as_table_like()?;
             let mut pairs = Vec::new();
-            flatten(table, "", &mut pairs).ok()?;
+            flatten_table(table, "", &mut pairs).ok()?;
             let text = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone());
             Some(ClusterEntry {
                 name: name.to_owned(),
@@ -109,7 +110,7 @@ impl ClustersFile {
         };
         let table = item.as_table_like().ok_or_else(|| format!("{location}: it is no table"))?;
         let mut pairs = Vec::new();
-        flatten(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
+        flatten_table(table, "", &mut pairs).map_err(|reason| format!("{location}: {reason}"))?;
         let folder = self.path.parent().map(Path::to_owned).unwrap_or_default();
         let own = ClientProperties { name: location.clone(), folder, ..ClientProperties::default() };
         let named = pairs.iter().find(|(key, _)| key == CONFIG).map(|(_, path)| path);
@@ -118,12 +119,12 @@ impl ClustersFile {
             Some(path) => {
                 let mut finder = own;
                 finder.set(CONFIG, path);
-                let path = finder.path(CONFIG).ok_or_else(|| format!("{location}: config names no file"))?;
+                let path = finder.resolve_path(CONFIG).ok_or_else(|| format!("{location}: config names no file"))?;
                 let read = ClientProperties::read(&path).map_err(|reason| format!("{location}: {reason}"))?;
                 ClientProperties { added_by: Some(location.clone()), ..read }
             }
         };
-        let has_secret = pairs.iter().any(|(key, text)| is_secret(key) && !text.is_empty());
+        let has_secret = pairs.iter().any(|(key, text)| is_secret_key(key) && !text.is_empty());
         if has_secret && self.is_readable_by_others() {
             let path = self.path.display();
             settings.exposure_warning =
@@ -188,12 +189,13 @@ impl ClustersFile {
                 fs::create_dir_all(folder)?;
             }
             let mode = fs::metadata(&path).map_or(0o600, |known| known.permissions().mode() & 0o777);
-            let beside = path.with_extension(format!("toml.{}", std::process::id()));
-            let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&beside)?;
+            let temp_path = path.with_extension(format!("toml.{}", std::process::id()));
+            let mut file =
+                fs::OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&temp_path)?;
             let written = file.write_all(self.document.to_string().as_bytes()).and_then(|()| file.sync_all());
-            let replaced = written.and_then(|()| fs::rename(&beside, &path));
+            let replaced = written.and_then(|()| fs::rename(&temp_path, &path));
             if replaced.is_err() {
-                let _ = fs::remove_file(&beside);
+                let _ = fs::remove_file(&temp_path);
             }
             replaced
         };
@@ -202,16 +204,16 @@ impl ClustersFile {
 }
 
 /// Whether a setting is or contains a password.
-fn is_secret(key: &str) -> bool {
-    keys::SECRETS.contains(&key) || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
+fn is_secret_key(key: &str) -> bool {
+    keys::SECRET_KEYS.contains(&key) || matches!(key, "sasl.jaas.config" | "ssl.keystore.key" | "ssl.key.pem")
 }
 
 /// The values of a table, with the setting names of Kafka's clients: in TOML a dot makes a table.
-fn flatten(table: &dyn TableLike, before: &str, pairs: &mut Vec<(String, String)>) -> Result<(), String> {
+fn flatten_table(table: &dyn TableLike, prefix: &str, pairs: &mut Vec<(String, String)>) -> Result<(), String> {
     for (key, item) in table.iter() {
-        let name = if before.is_empty() { key.to_owned() } else { format!("{before}.{key}") };
+        let name = if prefix.is_empty() { key.to_owned() } else { format!("{prefix}.{key}") };
         if let Some(inner) = item.as_table_like() {
-            flatten(inner, &name, pairs)?;
+            flatten_table(inner, &name, pairs)?;
             continue;
         }
         let text = match item.as_value() {
@@ -256,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_people_wrote_stays_when_a_cluster_is_added_and_removed() {
+    fn comments_are_preserved_when_a_cluster_is_added_and_removed() {
         let text = "# Ask Ada before you change this.\n[one]\nbootstrap.servers = \"a:1\" # in the cellar\n";
         let (folder, path) = file(text);
         let mut clusters = ClustersFile::read(&path).expect("read");
@@ -273,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_file_is_the_users_alone() {
+    fn a_new_file_is_readable_only_by_its_owner() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("new/clusters.toml");
         let mut clusters = ClustersFile::read(&path).expect("nothing there yet");

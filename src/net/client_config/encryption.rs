@@ -60,15 +60,15 @@ impl From<der::Error> for KeyStoreError {
 }
 
 /// A password in the two encodings that key derivations take.
-pub struct Password<'a> {
+pub struct KeyStorePassword<'a> {
     pub text: &'a str,
     /// With a final zero (RFC 7292, appendix B.1).
     pub utf16: Vec<u8>,
 }
 
-impl Password<'_> {
-    pub fn new(text: &str) -> Password<'_> {
-        Password { text, utf16: text.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect() }
+impl KeyStorePassword<'_> {
+    pub fn new(text: &str) -> KeyStorePassword<'_> {
+        KeyStorePassword { text, utf16: text.encode_utf16().chain([0]).flat_map(u16::to_be_bytes).collect() }
     }
 }
 
@@ -88,7 +88,7 @@ pub fn check_iterations(count: impl Into<i64>) -> Result<(), KeyStoreError> {
 ///
 /// # Errors
 /// See [`KeyStoreError`].
-pub fn decrypt_key(encrypted: &[u8], password: &Password<'_>) -> Result<Vec<u8>, KeyStoreError> {
+pub fn decrypt_key(encrypted: &[u8], password: &KeyStorePassword<'_>) -> Result<Vec<u8>, KeyStoreError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     decrypt(&info.encryption_algorithm, info.encrypted_data.as_bytes(), password)
 }
@@ -100,7 +100,7 @@ pub fn decrypt_key(encrypted: &[u8], password: &Password<'_>) -> Result<Vec<u8>,
 pub fn decrypt(
     algorithm: &AlgorithmIdentifierOwned,
     data: &[u8],
-    password: &Password<'_>,
+    password: &KeyStorePassword<'_>,
 ) -> Result<Vec<u8>, KeyStoreError> {
     let (oid, text) = (algorithm.oid.to_string(), password.text.as_bytes());
     let unsupported = || KeyStoreError::UnsupportedEncryption(oid.clone());
@@ -108,23 +108,23 @@ pub fn decrypt(
     if algorithm.oid == pbes2::PBES2_OID {
         let parameters: pbes2::Parameters = parameters.decode_as()?;
         check_kdf(&parameters.kdf)?;
-        return checked(parameters.decrypt(text, data).ok());
+        return require_der(parameters.decrypt(text, data).ok());
     }
     let Pkcs12PbeParams { salt, iterations } = parameters.decode_as().map_err(|_| unsupported())?;
     check_iterations(iterations)?;
     let salt = salt.as_bytes();
     let derive = |purpose, length| derive_key::<Sha1>(&password.utf16, salt, purpose, iterations, length);
     let (key, iv) = (|length| derive(Pkcs12KeyType::EncryptionKey, length), || derive(Pkcs12KeyType::Iv, 8));
-    checked(match oid.as_str() {
+    require_der(match oid.as_str() {
         // RFC 7292, appendix C.
-        "1.2.840.113549.1.12.1.3" => cbc::<TdesEde3>(&key(24)?, &iv()?, data),
-        "1.2.840.113549.1.12.1.4" => cbc::<TdesEde2>(&key(16)?, &iv()?, data),
-        "1.2.840.113549.1.12.1.5" => cbc::<Rc2>(&key(16)?, &iv()?, data),
-        "1.2.840.113549.1.12.1.6" => cbc::<Rc2>(&key(5)?, &iv()?, data),
+        "1.2.840.113549.1.12.1.3" => decrypt_cbc::<TdesEde3>(&key(24)?, &iv()?, data),
+        "1.2.840.113549.1.12.1.4" => decrypt_cbc::<TdesEde2>(&key(16)?, &iv()?, data),
+        "1.2.840.113549.1.12.1.5" => decrypt_cbc::<Rc2>(&key(16)?, &iv()?, data),
+        "1.2.840.113549.1.12.1.6" => decrypt_cbc::<Rc2>(&key(5)?, &iv()?, data),
         // PBES1 (RFC 8018, section 6.1).
-        "1.2.840.113549.1.5.3" => pbes1::<Md5>(text, salt, iterations, data),
-        "1.2.840.113549.1.5.10" => pbes1::<Sha1>(text, salt, iterations, data),
-        "1.3.6.1.4.1.42.2.19.1" => jceks(text, salt, iterations, data),
+        "1.2.840.113549.1.5.3" => decrypt_pbes1::<Md5>(text, salt, iterations, data),
+        "1.2.840.113549.1.5.10" => decrypt_pbes1::<Sha1>(text, salt, iterations, data),
+        "1.3.6.1.4.1.42.2.19.1" => decrypt_jceks(text, salt, iterations, data),
         _ => return Err(unsupported()),
     })
 }
@@ -148,42 +148,42 @@ fn check_kdf(kdf: &Kdf) -> Result<(), KeyStoreError> {
 ///
 /// # Errors
 /// See [`KeyStoreError`].
-pub fn decrypt_traditional(dek_info: &str, data: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
+pub fn decrypt_legacy_pem(dek_info: &str, data: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
     let (cipher, iv) = dek_info.split_once(',').ok_or(KeyStoreError::Damaged)?;
     let iv = hex::decode(iv.trim()).map_err(|_| KeyStoreError::Damaged)?;
     // OpenSSL's `EVP_BytesToKey`, with MD5 and one iteration.
     let seed = [password.as_bytes(), iv.get(..8).ok_or(KeyStoreError::Damaged)?].concat();
     let first = Md5::digest(&seed);
     let key = [first, Md5::new().chain_update(first).chain_update(&seed).finalize()].concat();
-    checked(match cipher {
-        "AES-128-CBC" => cbc::<Aes128>(&key[..16], &iv, data),
-        "AES-192-CBC" => cbc::<Aes192>(&key[..24], &iv, data),
-        "AES-256-CBC" => cbc::<Aes256>(&key, &iv, data),
-        "DES-EDE3-CBC" => cbc::<TdesEde3>(&key[..24], &iv, data),
-        "DES-CBC" => cbc::<Des>(&key[..8], &iv, data),
+    require_der(match cipher {
+        "AES-128-CBC" => decrypt_cbc::<Aes128>(&key[..16], &iv, data),
+        "AES-192-CBC" => decrypt_cbc::<Aes192>(&key[..24], &iv, data),
+        "AES-256-CBC" => decrypt_cbc::<Aes256>(&key, &iv, data),
+        "DES-EDE3-CBC" => decrypt_cbc::<TdesEde3>(&key[..24], &iv, data),
+        "DES-CBC" => decrypt_cbc::<Des>(&key[..8], &iv, data),
         _ => return Err(KeyStoreError::UnsupportedEncryption(format!("{:.32}", cipher.escape_debug().to_string()))),
     })
 }
 
 /// About one wrong password in 256 gives a valid padding, so the result also has to be one value in DER.
-fn checked(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreError> {
+fn require_der(decrypted: Option<Vec<u8>>) -> Result<Vec<u8>, KeyStoreError> {
     decrypted.filter(|bytes| AnyRef::from_der(bytes).is_ok()).ok_or(KeyStoreError::WrongPassword)
 }
 
-fn cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
+fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> Option<Vec<u8>> {
     let decryptor = Decryptor::inner_iv_init(C::new_from_slice(key).ok()?, iv.try_into().ok()?);
     decryptor.decrypt_padded_vec::<Pkcs7>(data).ok()
 }
 
-fn pbes1<D: Digest>(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
+fn decrypt_pbes1<D: Digest>(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
     let derived = (0..iterations).fold([password, salt].concat(), |hash, _| D::digest(hash).to_vec());
-    cbc::<Des>(&derived[..8], &derived[8..16], data)
+    decrypt_cbc::<Des>(&derived[..8], &derived[8..16], data)
 }
 
 /// Java's `PBEWithMD5AndTripleDES`: each half of the salt gives 16 bytes of key and IV.
-fn jceks(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
+fn decrypt_jceks(password: &[u8], salt: &[u8], iterations: i32, data: &[u8]) -> Option<Vec<u8>> {
     let step = |hash: Vec<u8>, _| Md5::new().chain_update(hash).chain_update(password).finalize().to_vec();
     let halves = [salt.get(..4)?, salt.get(4..)?];
     let derived = halves.map(|half| (0..iterations).fold(half.to_vec(), step)).concat();
-    cbc::<TdesEde3>(&derived[..24], &derived[24..], data)
+    decrypt_cbc::<TdesEde3>(&derived[..24], &derived[24..], data)
 }

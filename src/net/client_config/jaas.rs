@@ -6,7 +6,7 @@
 use kafkarium_client::secret::Secret;
 use std::collections::BTreeMap;
 
-/// A login.
+/// The login module and the options of `sasl.jaas.config`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JaasConfig {
     /// The class of the login's module.
@@ -19,7 +19,7 @@ pub struct JaasConfig {
 /// # Errors
 /// What is missing, without values.
 pub fn parse(text: &str) -> Result<JaasConfig, String> {
-    let mut tokens = Tokenizer { rest: text.trim() };
+    let mut tokens = JaasTokenizer { rest: text.trim() };
     let module = tokens.next()?.filter(|word| !word.is_empty()).ok_or("it names no login module")?;
     let flag = tokens.next()?.unwrap_or_default();
     if !["required", "requisite", "sufficient", "optional"].iter().any(|known| flag.eq_ignore_ascii_case(known)) {
@@ -37,11 +37,11 @@ pub fn parse(text: &str) -> Result<JaasConfig, String> {
     Ok(JaasConfig { module, options })
 }
 
-struct Tokenizer<'a> {
+struct JaasTokenizer<'a> {
     rest: &'a str,
 }
 
-impl Tokenizer<'_> {
+impl JaasTokenizer<'_> {
     /// The next word, quoted or not; `None` at the end.
     fn next(&mut self) -> Result<Option<String>, String> {
         self.rest = self.rest.trim_start();
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_is_read_with_whatever_its_password_holds() {
+    fn a_password_may_contain_any_character() {
         let text = "org.apache.kafka.common.security.scram.ScramLoginModule required\n  username=\"ada\" \
                     password=\"a\\\"b;c=d\\\\\" tokenauth=true;";
         let jaas = parse(text).expect("a login");

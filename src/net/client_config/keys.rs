@@ -37,7 +37,7 @@ pub const JAVA_ONLY: &[&str] = &[
 ];
 
 /// These settings are supported.
-const SUPPORTED: &[&str] = &[
+const SUPPORTED_KEYS: &[&str] = &[
     "basic.auth.user.info",
     "bearer.auth.token",
     "bootstrap.servers",
@@ -95,7 +95,7 @@ const SUPPORTED: &[&str] = &[
 ];
 
 /// Their values may come from another source, by a suffix: `.env` names a variable, `.file` a file, and `.command` a command that prints the value.
-pub const SECRETS: &[&str] = &[
+pub const SECRET_KEYS: &[&str] = &[
     "basic.auth.user.info",
     "bearer.auth.token",
     "sasl.oauthbearer.client.credentials.client.secret",
@@ -197,7 +197,7 @@ const IGNORED_PREFIXES: &[&str] = &[
 
 /// How to treat a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeySupport {
+pub enum PropertySupport {
     Supported,
     /// It does not affect the connection.
     Ignored,
@@ -207,15 +207,17 @@ pub enum KeySupport {
 }
 
 /// How to treat a setting with this name.
-pub fn classify(key: &str) -> KeySupport {
+pub fn classify_property(key: &str) -> PropertySupport {
     let begins = |names: &[&str]| names.iter().any(|name| key.starts_with(name));
     let elsewhere = [".env", ".file", ".command"].into_iter().find_map(|ending| key.strip_suffix(ending));
     match key {
-        _ if SUPPORTED.contains(&key) || elsewhere.is_some_and(|name| SECRETS.contains(&name)) => KeySupport::Supported,
-        _ if begins(IGNORED_SECURITY_PREFIXES) => KeySupport::Ignored,
-        _ if begins(SECURITY_PREFIXES) => KeySupport::Unsafe,
-        _ if begins(IGNORED_PREFIXES) => KeySupport::Ignored,
-        _ => KeySupport::Unknown,
+        _ if SUPPORTED_KEYS.contains(&key) || elsewhere.is_some_and(|name| SECRET_KEYS.contains(&name)) => {
+            PropertySupport::Supported
+        }
+        _ if begins(IGNORED_SECURITY_PREFIXES) => PropertySupport::Ignored,
+        _ if begins(SECURITY_PREFIXES) => PropertySupport::Unsafe,
+        _ if begins(IGNORED_PREFIXES) => PropertySupport::Ignored,
+        _ => PropertySupport::Unknown,
     }
 }
 
@@ -224,24 +226,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn security_that_is_not_known_is_never_passed_over() {
+    fn unknown_security_settings_are_never_ignored() {
         for (key, expected) in [
-            ("bootstrap.servers", KeySupport::Supported),
-            ("bootstrap.server", KeySupport::Unknown),
-            ("sasl.password.command", KeySupport::Supported),
-            ("sasl.username.command", KeySupport::Unsafe),
-            ("ssl.crl.location", KeySupport::Unsafe),
-            ("ssl.engine.factory.class", KeySupport::Unsafe),
-            ("enable.sasl.oauthbearer.unsecure.jwt", KeySupport::Supported),
-            ("sasl.kerberos.service.name", KeySupport::Ignored),
-            ("enable.idempotence", KeySupport::Ignored),
-            ("group.id", KeySupport::Ignored),
-            ("secruity.protocol", KeySupport::Unknown),
+            ("bootstrap.servers", PropertySupport::Supported),
+            ("bootstrap.server", PropertySupport::Unknown),
+            ("sasl.password.command", PropertySupport::Supported),
+            ("sasl.username.command", PropertySupport::Unsafe),
+            ("ssl.crl.location", PropertySupport::Unsafe),
+            ("ssl.engine.factory.class", PropertySupport::Unsafe),
+            ("enable.sasl.oauthbearer.unsecure.jwt", PropertySupport::Supported),
+            ("sasl.kerberos.service.name", PropertySupport::Ignored),
+            ("enable.idempotence", PropertySupport::Ignored),
+            ("group.id", PropertySupport::Ignored),
+            ("secruity.protocol", PropertySupport::Unknown),
         ] {
-            assert_eq!(classify(key), expected, "{key}");
+            assert_eq!(classify_property(key), expected, "{key}");
         }
-        for key in JAVA_ONLY.iter().chain(LIBRDKAFKA_ONLY).chain(SECRETS) {
-            assert_ne!(classify(key), KeySupport::Unknown, "{key}");
+        for key in JAVA_ONLY.iter().chain(LIBRDKAFKA_ONLY).chain(SECRET_KEYS) {
+            assert_ne!(classify_property(key), PropertySupport::Unknown, "{key}");
         }
     }
 }

@@ -8,7 +8,7 @@
 //!
 //! Not here: which file is used, and for what.
 
-use super::encryption::{self, KeyStoreError, Password};
+use super::encryption::{self, KeyStoreError, KeyStorePassword};
 use super::pkcs12;
 use crate::tls::ClientIdentity;
 use crate::x509;
@@ -31,23 +31,23 @@ const JKS_SALT: &[u8] = b"Mighty Aphrodite";
 const JKS_KEY_PROTECTOR: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.4.1.42.2.17.1.1");
 const SHA1_BYTES: usize = 20;
 
-enum StoreFormat {
+enum KeyStoreFormat {
     Pem,
     Jks,
     Pkcs12,
     Der,
 }
 
-fn kind(bytes: &[u8]) -> Result<StoreFormat, String> {
+fn detect_format(bytes: &[u8]) -> Result<KeyStoreFormat, String> {
     if bytes.windows(11).any(|window| window == b"-----BEGIN ") {
-        return Ok(StoreFormat::Pem);
+        return Ok(KeyStoreFormat::Pem);
     }
     match bytes {
-        _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => Ok(StoreFormat::Jks),
+        _ if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) => Ok(KeyStoreFormat::Jks),
         // PKCS12 begins with its version, a certificate with a list.
         [0x30, length, rest @ ..] => {
             let skipped = if *length < 0x80 { 0 } else { usize::from(*length & 0x7F) };
-            Ok(if rest.get(skipped) == Some(&0x02) { StoreFormat::Pkcs12 } else { StoreFormat::Der })
+            Ok(if rest.get(skipped) == Some(&0x02) { KeyStoreFormat::Pkcs12 } else { KeyStoreFormat::Der })
         }
         _ => Err("it holds no certificates: PEM, PKCS12, JKS, JCEKS and DER can be read".to_owned()),
     }
@@ -57,13 +57,13 @@ fn kind(bytes: &[u8]) -> Result<StoreFormat, String> {
 ///
 /// # Errors
 /// Why there is none, without secrets.
-pub fn certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<CertificateDer<'static>>, String> {
-    let found = match kind(bytes)? {
-        StoreFormat::Pem => pem_certificates(bytes)?,
-        StoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
-        StoreFormat::Der => return Err(KeyStoreError::Damaged.to_string()),
-        StoreFormat::Jks => parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
-        StoreFormat::Pkcs12 => {
+pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<CertificateDer<'static>>, String> {
+    let found = match detect_format(bytes)? {
+        KeyStoreFormat::Pem => pem_certificates(bytes)?,
+        KeyStoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
+        KeyStoreFormat::Der => return Err(KeyStoreError::Damaged.to_string()),
+        KeyStoreFormat::Jks => parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
+        KeyStoreFormat::Pkcs12 => {
             open_pkcs12(bytes, password, None)?.certs.iter().map(|bag| bag.cert.as_der().to_vec().into()).collect()
         }
     };
@@ -74,22 +74,22 @@ pub fn certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<Certi
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<ClientIdentity, String> {
-    match kind(bytes)? {
-        StoreFormat::Pem => pem_identity(bytes, bytes, key.or(store)),
-        StoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
-        StoreFormat::Jks => {
+pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<ClientIdentity, String> {
+    match detect_format(bytes)? {
+        KeyStoreFormat::Pem => pem_identity(bytes, bytes, key.or(store)),
+        KeyStoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
+        KeyStoreFormat::Jks => {
             let found = parse_jks(bytes, store)?.into_iter().find_map(|entry| Some((entry.key?, entry.chain)));
             let (encrypted, chain) = found.ok_or("it holds no key")?;
             let password = key.or(store).ok_or("the key in it has a password, and none is given")?;
             Ok(with_public_key(
                 chain,
-                PrivateKeyDer::Pkcs8(decrypt_jks_key(&encrypted, password).map_err(key_error)?.into()),
+                PrivateKeyDer::Pkcs8(decrypt_jks_key(&encrypted, password).map_err(key_error_message)?.into()),
             ))
         }
-        StoreFormat::Pkcs12 => {
+        KeyStoreFormat::Pkcs12 => {
             let archive = open_pkcs12(bytes, store.or(key), key)?;
-            let (key, chain) = pkcs12::identity(archive).ok_or("it holds no key with its certificate")?;
+            let (key, chain) = pkcs12::first_identity(archive).ok_or("it holds no key with its certificate")?;
             Ok(with_public_key(chain, PrivateKeyDer::Pkcs8(key.into())))
         }
     }
@@ -127,15 +127,15 @@ fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String>
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn pem_identity(certificates: &[u8], key: &[u8], password: Option<&Secret>) -> Result<ClientIdentity, String> {
-    let chain = pem_certificates(certificates)?;
+pub fn pem_identity(certificates_pem: &[u8], key: &[u8], password: Option<&Secret>) -> Result<ClientIdentity, String> {
+    let chain = pem_certificates(certificates_pem)?;
     if chain.is_empty() {
         return Err("there is a key, but no certificate for it".to_owned());
     }
     let text = String::from_utf8_lossy(key);
     let key = if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
         let password = password.ok_or("the key has a password, and none is given: ssl.key.password")?;
-        decrypt_pem(&text, password.reveal()).map_err(key_error)?
+        decrypt_pem(&text, password.reveal()).map_err(key_error_message)?
     } else {
         PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?
     };
@@ -151,9 +151,9 @@ fn decrypt_pem(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, Key
     // Each section is parsed alone, so that a broken one of another kind does not matter.
     for section in text.match_indices("-----BEGIN ").filter_map(|(at, _)| pem::parse(&text[at..]).ok()) {
         let key = match section.headers().get("DEK-Info") {
-            Some(dek_info) => encryption::decrypt_traditional(dek_info, section.contents(), password)?,
+            Some(dek_info) => encryption::decrypt_legacy_pem(dek_info, section.contents(), password)?,
             None if section.tag() == "ENCRYPTED PRIVATE KEY" => {
-                encryption::decrypt_key(section.contents(), &Password::new(password))?
+                encryption::decrypt_key(section.contents(), &KeyStorePassword::new(password))?
             }
             None => continue,
         };
@@ -162,7 +162,7 @@ fn decrypt_pem(text: &str, password: &str) -> Result<PrivateKeyDer<'static>, Key
     Err(KeyStoreError::Damaged)
 }
 
-fn key_error(error: KeyStoreError) -> String {
+fn key_error_message(error: KeyStoreError) -> String {
     match error {
         KeyStoreError::WrongPassword => "the key's password is wrong: ssl.key.password".to_owned(),
         error => format!("the key cannot be read: {error}"),
@@ -193,49 +193,49 @@ impl<'a> JksReader<'a> {
         Some(taken)
     }
 
-    fn number(&mut self) -> Option<usize> {
+    fn read_u32(&mut self) -> Option<usize> {
         usize::try_from(u32::from_be_bytes(self.take(4)?.try_into().ok()?)).ok()
     }
 
-    fn text(&mut self) -> Option<&'a [u8]> {
+    fn read_utf(&mut self) -> Option<&'a [u8]> {
         let length = u16::from_be_bytes(self.take(2)?.try_into().ok()?);
         self.take(usize::from(length))
     }
 
-    fn bytes(&mut self) -> Option<&'a [u8]> {
-        let length = self.number()?;
+    fn read_bytes(&mut self) -> Option<&'a [u8]> {
+        let length = self.read_u32()?;
         self.take(length)
     }
 
-    fn certificate(&mut self, version: usize) -> Option<CertificateDer<'static>> {
+    fn read_certificate(&mut self, version: usize) -> Option<CertificateDer<'static>> {
         if version == 2 {
-            self.text()?;
+            self.read_utf()?;
         }
-        Some(CertificateDer::from(self.bytes()?.to_vec()))
+        Some(CertificateDer::from(self.read_bytes()?.to_vec()))
     }
 
-    fn entry(&mut self, version: usize) -> Option<JksEntry> {
-        let kind = self.number()?;
+    fn read_entry(&mut self, version: usize) -> Option<JksEntry> {
+        let detect_format = self.read_u32()?;
         // Its alias and its creation time.
-        self.text()?;
+        self.read_utf()?;
         self.take(8)?;
-        match kind {
+        match detect_format {
             1 => {
-                let key = Some(self.bytes()?.to_vec());
-                let count = self.number()?;
-                let chain = (0..count).map(|_| self.certificate(version)).collect::<Option<Vec<_>>>()?;
+                let key = Some(self.read_bytes()?.to_vec());
+                let count = self.read_u32()?;
+                let chain = (0..count).map(|_| self.read_certificate(version)).collect::<Option<Vec<_>>>()?;
                 Some(JksEntry { key, chain })
             }
-            2 => Some(JksEntry { key: None, chain: vec![self.certificate(version)?] }),
+            2 => Some(JksEntry { key: None, chain: vec![self.read_certificate(version)?] }),
             _ => None,
         }
     }
 
-    fn entries(&mut self) -> Option<Vec<JksEntry>> {
+    fn read_entries(&mut self) -> Option<Vec<JksEntry>> {
         self.take(JKS_MAGIC.len())?;
-        let version = self.number()?;
-        let count = self.number()?;
-        (0..count).map(|_| self.entry(version)).collect()
+        let version = self.read_u32()?;
+        let count = self.read_u32()?;
+        (0..count).map(|_| self.read_entry(version)).collect()
     }
 }
 
@@ -260,7 +260,7 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
     {
         return Err("its password is wrong, or it is damaged".to_owned());
     }
-    JksReader(contents).entries().ok_or_else(|| {
+    JksReader(contents).read_entries().ok_or_else(|| {
         if bytes.starts_with(&JCEKS_MAGIC) {
             "it is damaged, or a JCEKS with secret keys: `keytool -importkeystore -deststoretype pkcs12` converts one"
                 .to_owned()
@@ -274,7 +274,7 @@ fn parse_jks(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<JksEntry>, S
 fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeyStoreError> {
     let info = EncryptedPrivateKeyInfo::from_der(encrypted)?;
     if info.encryption_algorithm.oid != JKS_KEY_PROTECTOR {
-        return encryption::decrypt_key(encrypted, &Password::new(password.reveal()));
+        return encryption::decrypt_key(encrypted, &KeyStorePassword::new(password.reveal()));
     }
     let (salt, rest) = info.encrypted_data.as_bytes().split_at_checked(SHA1_BYTES).ok_or(KeyStoreError::Damaged)?;
     let (key, check) = rest.split_last_chunk::<SHA1_BYTES>().ok_or(KeyStoreError::Damaged)?;
@@ -289,7 +289,7 @@ fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeySt
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tls::{TlsClient, TlsOptions};
+    use crate::tls::{TlsClientConfig, TlsOptions};
 
     /// Stores of `keytool` and `openssl`, each with the password `changeit`.
     macro_rules! store {
@@ -307,11 +307,17 @@ mod tests {
         let stores =
             [store!("trust.jks"), store!("key.jks"), store!("trust.p12"), store!("openssl.p12"), store!("key.pem")];
         for store in stores {
-            let found = certificates(store, password("changeit").as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
+            let found =
+                parse_certificates(store, password("changeit").as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
             assert_eq!(found.len(), 1);
-            TlsClient::new(TlsOptions { trusted: Some(found), ..TlsOptions::default() }).expect("it can be trusted");
+            TlsClientConfig::new(TlsOptions { trusted_cas: Some(found), ..TlsOptions::default() })
+                .expect("it can be trusted");
         }
-        assert_eq!(certificates(store!("trust.jks"), None).map(|found| found.len()), Ok(1), "Java reads these without");
+        assert_eq!(
+            parse_certificates(store!("trust.jks"), None).map(|found| found.len()),
+            Ok(1),
+            "Java reads these without"
+        );
     }
 
     /// Includes PKCS12 with the ciphers and hashes of OpenSSL 1 (3DES, RC2) and of OpenSSL 3 (AES, SHA-512).
@@ -326,10 +332,10 @@ mod tests {
             (store!("sha512.p12"), "changeit"),
             (store!("key.pem"), "changeit"),
         ] {
-            let found =
-                identity(store, changeit.as_ref(), password(key).as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
+            let found = parse_identity(store, changeit.as_ref(), password(key).as_ref())
+                .unwrap_or_else(|reason| panic!("{reason}"));
             let verification = crate::tls::CertVerification::Disabled;
-            TlsClient::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
+            TlsClientConfig::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
                 .expect("the key fits the certificate");
         }
     }
@@ -344,10 +350,11 @@ mod tests {
         let found = if name.ends_with(".pem") {
             pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?
         } else {
-            identity(bytes, password(secret).as_ref(), None)?
+            parse_identity(bytes, password(secret).as_ref(), None)?
         };
         let (length, verification) = (found.chain.len(), crate::tls::CertVerification::Disabled);
-        TlsClient::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() }).map(|_| length)
+        TlsClientConfig::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
+            .map(|_| length)
     }
 
     #[test]
@@ -398,11 +405,11 @@ mod tests {
     fn no_changed_byte_changes_what_a_store_holds() {
         for name in ["formats/pbmac1.p12", "formats/sha224.p12"] {
             let (complete, changeit) = (fixture(name), password("changeit"));
-            let original = certificates(&complete, changeit.as_ref()).expect(name);
+            let original = parse_certificates(&complete, changeit.as_ref()).expect(name);
             for at in 0..complete.len() {
                 let mut changed = complete.clone();
                 changed[at] ^= 1;
-                let found = certificates(&changed, changeit.as_ref());
+                let found = parse_certificates(&changed, changeit.as_ref());
                 assert!(found.is_err() || found.as_ref() == Ok(&original), "{name}: byte {at}");
             }
         }
@@ -413,33 +420,36 @@ mod tests {
         let mut key = pem::parse(fixture("formats/scrypt.pem")).expect("PEM").into_contents();
         let cost = key.windows(6).position(|bytes| bytes == [2, 1, 16, 2, 1, 8]).expect("cost and block size");
         key[cost + 2] = 0;
-        assert_eq!(encryption::decrypt_key(&key, &Password::new("changeit")), Err(KeyStoreError::Damaged));
+        assert_eq!(encryption::decrypt_key(&key, &KeyStorePassword::new("changeit")), Err(KeyStoreError::Damaged));
     }
 
     #[test]
     fn a_wrong_password_is_reported_as_such() {
         let wrong = password("hunter2");
         for store in [store!("trust.jks"), store!("trust.p12")] {
-            let reason = certificates(store, wrong.as_ref()).expect_err("wrong");
+            let reason = parse_certificates(store, wrong.as_ref()).expect_err("wrong");
             assert!(reason.starts_with("its password is wrong") && !reason.contains("hunter2"), "{reason}");
         }
         let changeit = password("changeit");
         for (store, store_password) in [(store!("key.jks"), &changeit), (store!("key.pem"), &None)] {
-            let reason = identity(store, store_password.as_ref(), wrong.as_ref()).err().expect("wrong");
+            let reason = parse_identity(store, store_password.as_ref(), wrong.as_ref()).err().expect("wrong");
             assert!(reason.contains("ssl.key.password"), "{reason}");
         }
-        assert_eq!(certificates(store!("trust.p12"), None), Err("it has a password, and none is given".to_owned()));
+        assert_eq!(
+            parse_certificates(store!("trust.p12"), None),
+            Err("it has a password, and none is given".to_owned())
+        );
     }
 
     #[test]
     fn damaged_and_other_files_are_refused() {
         for (complete, password) in [(store!("key.jks"), None), (store!("key.p12"), password("changeit"))] {
             for length in 0..complete.len() {
-                assert!(certificates(&complete[..length], password.as_ref()).is_err(), "{length} bytes");
+                assert!(parse_certificates(&complete[..length], password.as_ref()).is_err(), "{length} bytes");
             }
         }
         for other in [&b""[..], b"hello", b"\x30", b"\xCE\xCE\xCE\xCE\0", b"-----BEGIN CERTIFICATE-----\n%\n"] {
-            assert!(certificates(other, None).is_err(), "{other:?}");
+            assert!(parse_certificates(other, None).is_err(), "{other:?}");
         }
     }
 }

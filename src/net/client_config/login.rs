@@ -2,28 +2,28 @@
 //! uses too.
 
 use super::jaas::{self, JaasConfig};
-use super::{ClientProperties, unsecured};
+use super::{ClientProperties, unsecured_jwt};
 use crate::account::{CredentialSource, SaslAccount};
-use crate::address::Address;
-use crate::token::{TokenEndpoint, TokenProvider, TokenSource};
+use crate::address::BrokerAddress;
+use crate::token::{OAuthTokenProvider, OAuthTokenSource, TokenEndpoint};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-const JAAS: &str = "sasl.jaas.config";
-const HANDLER: &str = "sasl.login.callback.handler.class";
+const JAAS_CONFIG: &str = "sasl.jaas.config";
+const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
 /// Since Kafka 4.1 (KIP-1139).
-const RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
+const JWT_RETRIEVER: &str = "sasl.oauthbearer.jwt.retriever.class";
 const URL_ENCODED: &str = "sasl.oauthbearer.header.urlencode";
-const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
-const COMMAND: &str = "sasl.oauthbearer.token.command";
+const TOKEN_ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
+const TOKEN_COMMAND: &str = "sasl.oauthbearer.token.command";
 /// librdkafka's switch for tokens without a signature, and their content.
 const UNSECURED: &str = "enable.sasl.oauthbearer.unsecure.jwt";
 const UNSECURED_CONFIG: &str = "sasl.oauthbearer.config";
 
 /// Whether a host is a broker of Google's managed Kafka: `bootstrap.CLUSTER.REGION.managedkafka.PROJECT.cloud.goog`.
-fn is_google(host: &str) -> bool {
+fn is_google_broker(host: &str) -> bool {
     host.contains(".managedkafka.") && host.trim_end_matches('.').ends_with(".cloud.goog")
 }
 
@@ -32,23 +32,24 @@ impl ClientProperties {
     ///
     /// # Errors
     /// What is missing or not supported.
-    pub(super) fn account(&self, addresses: &[Address]) -> Result<SaslAccount, String> {
-        let jaas = self.get(JAAS).filter(|text| !text.is_empty()).map(jaas::parse).transpose();
-        let jaas = jaas.map_err(|reason| self.config_error(JAAS, reason))?;
-        let mechanism = self.mechanism(jaas.as_ref())?;
+    pub(super) fn sasl_account(&self, addresses: &[BrokerAddress]) -> Result<SaslAccount, String> {
+        let jaas = self.get(JAAS_CONFIG).filter(|text| !text.is_empty()).map(jaas::parse).transpose();
+        let jaas = jaas.map_err(|reason| self.config_error(JAAS_CONFIG, reason))?;
+        let mechanism = self.sasl_mechanism(jaas.as_ref())?;
         let source = match mechanism {
             SaslMechanism::OauthBearer => {
-                let google = addresses.iter().any(|address| is_google(&address.host)).then(|| self.google_account());
+                let google =
+                    addresses.iter().any(|address| is_google_broker(&address.host)).then(|| self.google_account());
                 let mut token_provider = self.token_provider(jaas.as_ref())?;
                 token_provider.google = google;
                 CredentialSource::Tokens(token_provider)
             }
-            _ => self.password(jaas.as_ref())?,
+            _ => self.password_credentials(jaas.as_ref())?,
         };
         Ok(SaslAccount::new(mechanism, source))
     }
 
-    fn mechanism(&self, jaas: Option<&JaasConfig>) -> Result<SaslMechanism, String> {
+    fn sasl_mechanism(&self, jaas: Option<&JaasConfig>) -> Result<SaslMechanism, String> {
         let module = jaas.map(|jaas| jaas.module.as_str()).unwrap_or_default();
         let Some((key, name)) = self.first_set(&["sasl.mechanism", "sasl.mechanisms"]) else {
             // If only one mechanism fits, Kafka's default (Kerberos) is not meant.
@@ -66,7 +67,7 @@ impl ClientProperties {
         })
     }
 
-    fn password(&self, jaas: Option<&JaasConfig>) -> Result<CredentialSource, String> {
+    fn password_credentials(&self, jaas: Option<&JaasConfig>) -> Result<CredentialSource, String> {
         let option = |name: &str| jaas.and_then(|jaas| jaas.options.get(name)).cloned();
         let user = option("username").map(|user| user.reveal().to_owned());
         let user = user.or_else(|| self.get("sasl.username").map(str::to_owned)).filter(|user| !user.is_empty());
@@ -82,7 +83,7 @@ impl ClientProperties {
         Ok(CredentialSource::Password { user, password, is_delegation_token })
     }
 
-    fn token_provider(&self, jaas: Option<&JaasConfig>) -> Result<TokenProvider, String> {
+    fn token_provider(&self, jaas: Option<&JaasConfig>) -> Result<OAuthTokenProvider, String> {
         let option = |name: &str| jaas.and_then(|jaas| jaas.options.get(name)).cloned();
         let configured = jaas.iter().flat_map(|jaas| &jaas.options);
         let configured =
@@ -90,31 +91,35 @@ impl ClientProperties {
         let listed = self.get("sasl.oauthbearer.extensions").unwrap_or_default().split(',');
         let listed = listed.filter_map(|pair| pair.split_once('=')).map(|(name, value)| (name.trim(), value.trim()));
         let extensions = configured.chain(listed).map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        if let Some(path) = self.path("sasl.oauthbearer.token.file") {
-            return Ok(TokenProvider::new(TokenSource::File(path), extensions));
+        if let Some(path) = self.resolve_path("sasl.oauthbearer.token.file") {
+            return Ok(OAuthTokenProvider::new(OAuthTokenSource::File(path), extensions));
         }
-        if let Some((_, command)) = self.first_set(&[COMMAND]) {
-            return Ok(TokenProvider::new(TokenSource::Command(command.to_owned()), extensions));
+        if let Some((_, command)) = self.first_set(&[TOKEN_COMMAND]) {
+            return Ok(OAuthTokenProvider::new(OAuthTokenSource::Command(command.to_owned()), extensions));
         }
-        self.check_classes()?;
-        if self.first_set(&[ENDPOINT]).is_none() {
-            if let Some(jaas) = jaas.filter(|jaas| unsecured::is_requested(jaas)) {
-                return unsecured::of_java(jaas).map_err(|reason| self.config_error(JAAS, reason));
+        self.check_oauth_classes()?;
+        if self.first_set(&[TOKEN_ENDPOINT]).is_none() {
+            if let Some(jaas) = jaas.filter(|jaas| unsecured_jwt::is_requested(jaas)) {
+                return unsecured_jwt::from_jaas(jaas).map_err(|reason| self.config_error(JAAS_CONFIG, reason));
             }
             if self.get(UNSECURED).is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 let config = self.get(UNSECURED_CONFIG).unwrap_or_default();
-                return unsecured::of_librdkafka(config).map_err(|reason| self.config_error(UNSECURED_CONFIG, reason));
+                return unsecured_jwt::from_librdkafka(config)
+                    .map_err(|reason| self.config_error(UNSECURED_CONFIG, reason));
             }
         }
-        let (_, url) = self.first_set(&[ENDPOINT]).ok_or_else(|| {
-            format!("{}: OAUTHBEARER needs a token: {ENDPOINT}, sasl.oauthbearer.token.file or {COMMAND}", self.name)
+        let (_, url) = self.first_set(&[TOKEN_ENDPOINT]).ok_or_else(|| {
+            format!(
+                "{}: OAUTHBEARER needs a token: {TOKEN_ENDPOINT}, sasl.oauthbearer.token.file or {TOKEN_COMMAND}",
+                self.name
+            )
         })?;
         if let Some(path) = url.strip_prefix("file:") {
             let path = path.strip_prefix("//").unwrap_or(path);
-            return Ok(TokenProvider::new(TokenSource::File(PathBuf::from(path)), extensions));
+            return Ok(OAuthTokenProvider::new(OAuthTokenSource::File(PathBuf::from(path)), extensions));
         }
         if !url.starts_with("https://") && !url.starts_with("http://") {
-            return Err(self.config_error(ENDPOINT, "it begins with none of https://, http:// and file:"));
+            return Err(self.config_error(TOKEN_ENDPOINT, "it begins with none of https://, http:// and file:"));
         }
         let id = ["sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"];
         let id =
@@ -124,7 +129,7 @@ impl ClientProperties {
             None => self.secret("sasl.oauthbearer.client.secret")?,
         };
         let missing = |what: &str| {
-            self.config_error(ENDPOINT, format!("it is asked with an id and a secret, and the {what} is missing"))
+            self.config_error(TOKEN_ENDPOINT, format!("it is asked with an id and a secret, and the {what} is missing"))
         };
         let scope = self.get("sasl.oauthbearer.scope").map(Secret::from).or_else(|| option("scope"));
         let endpoint = TokenEndpoint {
@@ -135,14 +140,14 @@ impl ClientProperties {
             is_url_encoded: self.get(URL_ENCODED).is_some_and(|text| text.eq_ignore_ascii_case("true")),
             trusted: self.trusted_certificates("")?,
         };
-        Ok(TokenProvider::new(TokenSource::TokenEndpoint(Arc::new(endpoint)), extensions))
+        Ok(OAuthTokenProvider::new(OAuthTokenSource::TokenEndpoint(Arc::new(endpoint)), extensions))
     }
 
     /// Checks that the classes with which Java's clients get a token do the same as this program: ask the endpoint, or read a file.
-    fn check_classes(&self) -> Result<(), String> {
+    fn check_oauth_classes(&self) -> Result<(), String> {
         let known = [
-            (HANDLER, &["OAuthBearerLoginCallbackHandler", "OAuthBearerUnsecuredLoginCallbackHandler"][..]),
-            (RETRIEVER, &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"][..]),
+            (LOGIN_HANDLER, &["OAuthBearerLoginCallbackHandler", "OAuthBearerUnsecuredLoginCallbackHandler"][..]),
+            (JWT_RETRIEVER, &["DefaultJwtRetriever", "ClientCredentialsJwtRetriever", "FileJwtRetriever"][..]),
         ];
         for (key, known) in known {
             let Some(class) = self.get(key).filter(|class| !class.is_empty()) else { continue };
@@ -155,7 +160,8 @@ impl ClientProperties {
                 "IAMOAuthBearerLoginCallbackHandler" => ", such as `aws_msk_get_auth_token --region REGION`",
                 _ => "",
             };
-            let reason = format!("{name} runs in Java only: set {COMMAND} to a command that prints a token{such_as}");
+            let reason =
+                format!("{name} runs in Java only: set {TOKEN_COMMAND} to a command that prints a token{such_as}");
             return Err(self.config_error(key, reason));
         }
         Ok(())

@@ -14,13 +14,13 @@ mod login;
 pub mod pkcs12;
 mod properties;
 mod providers;
-mod unsecured;
+mod unsecured_jwt;
 
-use crate::address::{self, Address};
-use crate::config::{ConnectionConfig, RegistryConfig};
-use crate::tls::{CertVerification, ClientIdentity, TlsClient, TlsOptions};
+use crate::address::{self, BrokerAddress};
+use crate::config::{ConnectionConfig, SchemaRegistryConfig};
+use crate::tls::{CertVerification, ClientIdentity, TlsClientConfig, TlsOptions};
 use kafkarium_client::secret::Secret;
-use keys::KeySupport;
+use keys::PropertySupport;
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use std::fs;
@@ -48,12 +48,12 @@ pub enum SecurityProtocol {
 
 impl SecurityProtocol {
     /// Whether it uses TLS.
-    pub fn is_encrypted(self) -> bool {
+    pub fn uses_tls(self) -> bool {
         matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
     }
 
     /// Whether clients log in.
-    pub fn has_login(self) -> bool {
+    pub fn uses_sasl(self) -> bool {
         matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
     }
 }
@@ -73,15 +73,15 @@ impl FromStr for SecurityProtocol {
 
 /// A value and its line.
 #[derive(Clone)]
-struct ConfigValue {
+struct PropertyValue {
     text: String,
     line: Option<usize>,
 }
 
 /// The options of the command line that override or complete a configuration.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct ConnectOptions<'a> {
-    /// The address, before that of the configuration.
+pub struct ConnectOverrides<'a> {
+    /// The bootstrap servers, which override those of the configuration.
     pub servers: Option<&'a str>,
     /// The address if the configuration has none.
     pub fallback_servers: Option<&'a str>,
@@ -100,7 +100,7 @@ pub struct ClientProperties {
     added_by: Option<String>,
     /// The folder for relative file names.
     folder: PathBuf,
-    values: BTreeMap<String, ConfigValue>,
+    values: BTreeMap<String, PropertyValue>,
     /// A warning that others can read a password in the file.
     exposure_warning: Option<String>,
     /// Whether the cluster may be changed, if the configuration defines it.
@@ -119,7 +119,7 @@ impl std::fmt::Debug for ClientProperties {
 
 impl ClientProperties {
     /// No configuration.
-    pub fn none() -> ClientProperties {
+    pub fn empty() -> ClientProperties {
         ClientProperties {
             name: "neither --command-config nor --cluster is given".to_owned(),
             ..ClientProperties::default()
@@ -133,10 +133,10 @@ impl ClientProperties {
     pub fn read(path: &Path) -> Result<ClientProperties, String> {
         let name = path.display().to_string();
         let bytes = read_limited(path).map_err(|error| format!("{name}: {error}"))?;
-        let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve);
+        let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve_references);
         let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
         let value = |setting: properties::Property| {
-            (setting.key, ConfigValue { text: setting.value, line: Some(setting.line) })
+            (setting.key, PropertyValue { text: setting.value, line: Some(setting.line) })
         };
         let folder = path.parent().map(Path::to_owned).unwrap_or_default();
         Ok(ClientProperties {
@@ -154,14 +154,14 @@ impl ClientProperties {
 
     /// Sets a value, and replaces the old one.
     fn set(&mut self, key: &str, text: &str) {
-        self.values.insert(key.to_owned(), ConfigValue { text: text.to_owned(), line: None });
+        self.values.insert(key.to_owned(), PropertyValue { text: text.to_owned(), line: None });
     }
 
     /// Warnings: unknown settings, and quotes that are part of a value.
     pub fn warnings(&self) -> Vec<String> {
-        let note = |(key, value): (&String, &ConfigValue)| match keys::classify(key) {
-            KeySupport::Unknown => Some(format!("{}: it is not known here, and left out", self.location(key))),
-            KeySupport::Supported if keys::SECRETS.contains(&key.as_str()) && is_quoted(&value.text) => {
+        let note = |(key, value): (&String, &PropertyValue)| match keys::classify_property(key) {
+            PropertySupport::Unknown => Some(format!("{}: it is not known here, and left out", self.location(key))),
+            PropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => {
                 Some(format!("{}: the quotes are taken as a part of it, as Kafka's clients do", self.location(key)))
             }
             _ => None,
@@ -172,7 +172,7 @@ impl ClientProperties {
     /// The place of a setting, for messages.
     fn location(&self, key: &str) -> String {
         match (self.values.get(key), &self.added_by) {
-            (Some(ConfigValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
+            (Some(PropertyValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
             (Some(_), Some(entry)) => format!("{entry}: {key}"),
             _ => format!("{}: {key}", self.name),
         }
@@ -218,7 +218,7 @@ impl ClientProperties {
     }
 
     /// The file that a setting names: relative to the current folder, as for Kafka's clients, or else to the configuration.
-    fn path(&self, key: &str) -> Option<PathBuf> {
+    fn resolve_path(&self, key: &str) -> Option<PathBuf> {
         let named = self.get(key).filter(|path| !path.is_empty())?;
         let home = named.strip_prefix("~/").and_then(|rest| Some(etcetera::home_dir().ok()?.join(rest)));
         let path = home.unwrap_or_else(|| PathBuf::from(named));
@@ -228,7 +228,7 @@ impl ClientProperties {
 
     /// The contents of the file that a setting names, or of all files in a folder.
     fn read_file(&self, key: &str) -> Result<Option<Vec<u8>>, String> {
-        let Some(path) = self.path(key) else { return Ok(None) };
+        let Some(path) = self.resolve_path(key) else { return Ok(None) };
         let failed = |error| self.config_error(key, format!("{}: {error}", path.display()));
         if !path.is_dir() {
             return read_limited(&path).map(Some).map_err(failed);
@@ -248,48 +248,48 @@ impl ClientProperties {
     ///
     /// # Errors
     /// The first setting that is wrong, missing or not safe to ignore.
-    pub fn connection_config(&self, options: ConnectOptions<'_>) -> Result<ConnectionConfig, String> {
-        if let Some(key) = self.values.keys().find(|key| keys::classify(key) == KeySupport::Unsafe) {
+    pub fn connection_config(&self, options: ConnectOverrides<'_>) -> Result<ConnectionConfig, String> {
+        if let Some(key) = self.values.keys().find(|key| keys::classify_property(key) == PropertySupport::Unsafe) {
             return Err(self.config_error(key, "it is about security and not known here: ignoring it could be unsafe"));
         }
         let servers = options.servers.or(self.servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
-        let addresses = Address::parse_list(servers)?;
-        let protocol = self.protocol(servers)?;
-        if options.is_insecure && !protocol.is_encrypted() {
+        let addresses = BrokerAddress::parse_list(servers)?;
+        let protocol = self.security_protocol(servers)?;
+        if options.is_insecure && !protocol.uses_tls() {
             return Err("--insecure is for TLS, and this cluster is reached in plain text".to_owned());
         }
-        let tls = if protocol.is_encrypted() { Some(self.tls(options.is_insecure)?) } else { None };
-        let account = if protocol.has_login() { Some(Arc::new(self.account(&addresses)?)) } else { None };
+        let tls = if protocol.uses_tls() { Some(self.tls_config(options.is_insecure)?) } else { None };
+        let account = if protocol.uses_sasl() { Some(Arc::new(self.sasl_account(&addresses)?)) } else { None };
         let client_id = self.get("client.id").filter(|name| !name.is_empty()).unwrap_or(options.client_id).to_owned();
-        let registry = self.registry().transpose().map(|registry| registry.map(Arc::new));
+        let registry = self.registry_config().transpose().map(|registry| registry.map(Arc::new));
         let has_client_certificate = tls.is_some() && self.has_identity();
         let is_read_only = self.is_read_only.unwrap_or(false);
         Ok(ConnectionConfig { addresses, client_id, tls, has_client_certificate, account, is_read_only, registry })
     }
 
     /// The schema registry, from the settings of Confluent's clients.
-    fn registry(&self) -> Result<Option<RegistryConfig>, String> {
+    fn registry_config(&self) -> Result<Option<SchemaRegistryConfig>, String> {
         let key = "schema.registry.url";
         let Some((_, urls)) = self.first_set(&[key]) else { return Ok(None) };
         let url = urls.split(',').next().unwrap_or_default();
-        let mut access = RegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
+        let mut config = SchemaRegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
         for before in ["schema.registry.", ""] {
             if let Some(login) = self.secret(&format!("{before}basic.auth.user.info"))? {
-                access.authorization = Some(RegistryConfig::basic_auth(login.reveal()));
+                config.authorization = Some(SchemaRegistryConfig::basic_auth(login.reveal()));
             } else if let Some(token) = self.secret(&format!("{before}bearer.auth.token"))? {
-                access.authorization = Some(RegistryConfig::bearer_auth(&token));
+                config.authorization = Some(SchemaRegistryConfig::bearer_auth(&token));
             }
-            if access.authorization.is_some() {
+            if config.authorization.is_some() {
                 break;
             }
         }
-        access.trusted = self.trusted_certificates("schema.registry.")?;
-        Ok(Some(access))
+        config.trusted_cas = self.trusted_certificates("schema.registry.")?;
+        Ok(Some(config))
     }
 
     /// The configured protocol, or else the listener's name before the first address.
-    fn protocol(&self, servers: &str) -> Result<SecurityProtocol, String> {
-        let named = address::security_protocol(servers).map(SecurityProtocol::from_str).transpose()?;
+    fn security_protocol(&self, servers: &str) -> Result<SecurityProtocol, String> {
+        let named = address::listener_protocol(servers).map(SecurityProtocol::from_str).transpose()?;
         if let Some(text) = self.get("security.protocol") {
             let configured: SecurityProtocol =
                 text.parse().map_err(|reason| self.config_error("security.protocol", reason))?;
@@ -302,7 +302,8 @@ impl ClientProperties {
             };
         }
         let idle = self.values.keys().find(|key| {
-            (key.starts_with("ssl.") || key.starts_with("sasl.")) && keys::classify(key) == KeySupport::Supported
+            (key.starts_with("ssl.") || key.starts_with("sasl."))
+                && keys::classify_property(key) == PropertySupport::Supported
         });
         match (named, idle) {
             (Some(named), _) => Ok(named),
@@ -314,20 +315,20 @@ impl ClientProperties {
         }
     }
 
-    fn tls(&self, is_insecure: bool) -> Result<TlsClient, String> {
+    fn tls_config(&self, is_insecure: bool) -> Result<TlsClientConfig, String> {
         let list = |key| {
             let names = self.get(key).unwrap_or_default().split([',', ':']).map(str::trim);
             names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
         };
         let verification = if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
         let options = TlsOptions {
-            trusted: if verification == CertVerification::Disabled { None } else { self.trusted_certificates("")? },
-            identity: self.identity()?,
+            trusted_cas: if verification == CertVerification::Disabled { None } else { self.trusted_certificates("")? },
+            identity: self.client_identity()?,
             verification,
             protocols: list("ssl.enabled.protocols"),
             cipher_suites: list("ssl.cipher.suites"),
         };
-        TlsClient::new(options).map_err(|reason| format!("{}: {reason}", self.name))
+        TlsClientConfig::new(options).map_err(|reason| format!("{}: {reason}", self.name))
     }
 
     fn cert_verification(&self) -> Result<CertVerification, String> {
@@ -345,28 +346,29 @@ impl ClientProperties {
         }
     }
 
-    /// The trusted authorities; `None`: those of the system. `of` is the prefix of the settings.
-    fn trusted_certificates(&self, of: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
+    /// The trusted authorities; `None`: those of the system. `prefix` is the prefix of the settings.
+    fn trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
         let mut all = Vec::new();
-        for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{of}{key}")) {
+        for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{prefix}{key}")) {
             let key = key.as_str();
             if let Some((_, text)) = self.first_set(&[key]) {
                 all.extend(
-                    keystores::certificates(normalize_pem(text).as_bytes(), None)
+                    keystores::parse_certificates(normalize_pem(text).as_bytes(), None)
                         .map_err(|reason| self.config_error(key, reason))?,
                 );
             }
         }
         // With `probe`, librdkafka uses the authorities of the system.
-        let key = &format!("{of}ssl.ca.location");
+        let key = &format!("{prefix}ssl.ca.location");
         if let Some(bytes) = if self.get(key) == Some("probe") { None } else { self.read_file(key)? } {
-            all.extend(keystores::certificates(&bytes, None).map_err(|reason| self.config_error(key, reason))?);
+            all.extend(keystores::parse_certificates(&bytes, None).map_err(|reason| self.config_error(key, reason))?);
         }
-        let key = &format!("{of}ssl.truststore.location");
+        let key = &format!("{prefix}ssl.truststore.location");
         if let Some(bytes) = self.read_file(key)? {
-            let password = self.secret(&format!("{of}ssl.truststore.password"))?;
+            let password = self.secret(&format!("{prefix}ssl.truststore.password"))?;
             all.extend(
-                keystores::certificates(&bytes, password.as_ref()).map_err(|reason| self.config_error(key, reason))?,
+                keystores::parse_certificates(&bytes, password.as_ref())
+                    .map_err(|reason| self.config_error(key, reason))?,
             );
         }
         Ok((!all.is_empty()).then_some(all))
@@ -387,12 +389,12 @@ impl ClientProperties {
     }
 
     /// Our client certificate, if there is one.
-    fn identity(&self) -> Result<Option<ClientIdentity>, String> {
+    fn client_identity(&self) -> Result<Option<ClientIdentity>, String> {
         let key_password = self.secret("ssl.key.password")?;
         let key = "ssl.keystore.location";
         if let Some(bytes) = self.read_file(key)? {
             let password = self.secret("ssl.keystore.password")?;
-            let identity = keystores::identity(&bytes, password.as_ref(), key_password.as_ref());
+            let identity = keystores::parse_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
         let part = |inline: &[&'static str], file: &'static str| match self.first_set(inline) {

@@ -8,7 +8,7 @@
 //!
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
-use super::encryption::{KeyStoreError, Password, check_iterations, decrypt, decrypt_key};
+use super::encryption::{KeyStoreError, KeyStorePassword, check_iterations, decrypt, decrypt_key};
 use hmac::digest::block_api::BlockSizeUser;
 use hmac::digest::{Digest, FixedOutputReset};
 use hmac::{KeyInit, Mac, SimpleHmac};
@@ -44,17 +44,17 @@ const PBMAC1_KEY_BYTES: RangeInclusive<u16> = 20..=256;
 pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<Pkcs12Archive, KeyStoreError> {
     // The library panics if the cost of scrypt is zero.
     panics::silence_expected();
-    match panics::caught(|| Pkcs12Archive::from_pkcs12(bytes, password)) {
+    match panics::catch_expected(|| Pkcs12Archive::from_pkcs12(bytes, password)) {
         Ok(Ok(archive)) => return Ok(archive),
         Ok(Err(p12_keystore::error::Error::MacError(_))) if !password.is_empty() => {
             return Err(KeyStoreError::WrongPassword);
         }
         _ => {}
     }
-    let plain = match unprotected(bytes, &Password::new(password), key_password) {
+    let plain = match strip_protection(bytes, &KeyStorePassword::new(password), key_password) {
         // OpenSSL hashes no final zero if there is no password.
         Err(KeyStoreError::WrongPassword) if password.is_empty() => {
-            unprotected(bytes, &Password { text: "", utf16: Vec::new() }, key_password)
+            strip_protection(bytes, &KeyStorePassword { text: "", utf16: Vec::new() }, key_password)
         }
         result => result,
     };
@@ -62,13 +62,17 @@ pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<
 }
 
 /// The store without checksum and encryption.
-fn unprotected(bytes: &[u8], password: &Password<'_>, key_password: Option<&str>) -> Result<Vec<u8>, KeyStoreError> {
+fn strip_protection(
+    bytes: &[u8],
+    password: &KeyStorePassword<'_>,
+    key_password: Option<&str>,
+) -> Result<Vec<u8>, KeyStoreError> {
     let mut pfx = Pfx::from_der(bytes)?;
     if let Some(mac) = pfx.mac_data.take() {
         let contents = pfx.auth_safe.content.value();
         if mac.mac.algorithm.oid == PBMAC1 {
             verify_pbmac1(&mac, password.text, contents)?;
-        } else if checksum(&mac, password, contents)? != mac.mac.digest.as_bytes() {
+        } else if compute_mac(&mac, password, contents)? != mac.mac.digest.as_bytes() {
             return Err(KeyStoreError::WrongPassword);
         }
     }
@@ -80,16 +84,20 @@ fn unprotected(bytes: &[u8], password: &Password<'_>, key_password: Option<&str>
 ///
 /// # Errors
 /// See [`KeyStoreError`].
-pub fn without_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
-    let (mut pfx, password) = (Pfx::from_der(bytes)?, Password::new(password));
+pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
+    let (mut pfx, password) = (Pfx::from_der(bytes)?, KeyStorePassword::new(password));
     decrypt_contents(&mut pfx, &password, None)?;
     if let Some(mac) = &mut pfx.mac_data {
-        mac.mac.digest = OctetString::new(checksum(mac, &password, pfx.auth_safe.content.value())?)?;
+        mac.mac.digest = OctetString::new(compute_mac(mac, &password, pfx.auth_safe.content.value())?)?;
     }
     Ok(pfx.to_der()?)
 }
 
-fn decrypt_contents(pfx: &mut Pfx, password: &Password<'_>, key_password: Option<&str>) -> Result<(), KeyStoreError> {
+fn decrypt_contents(
+    pfx: &mut Pfx,
+    password: &KeyStorePassword<'_>,
+    key_password: Option<&str>,
+) -> Result<(), KeyStoreError> {
     let mut safes = AuthenticatedSafe::from_der(pfx.auth_safe.content.value())?;
     for safe in &mut safes {
         let mut bags = match safe.content_type {
@@ -109,7 +117,9 @@ fn decrypt_contents(pfx: &mut Pfx, password: &Password<'_>, key_password: Option
             if bag.bag_id == PKCS_12_PKCS8_KEY_BAG_OID {
                 bag.bag_id = PKCS_12_KEY_BAG_OID;
                 bag.bag_value = match (decrypt_key(&bag.bag_value, password), key_password) {
-                    (Err(KeyStoreError::WrongPassword), Some(own)) => decrypt_key(&bag.bag_value, &Password::new(own)),
+                    (Err(KeyStoreError::WrongPassword), Some(own)) => {
+                        decrypt_key(&bag.bag_value, &KeyStorePassword::new(own))
+                    }
                     (result, _) => result,
                 }?;
             }
@@ -121,8 +131,8 @@ fn decrypt_contents(pfx: &mut Pfx, password: &Password<'_>, key_password: Option
 }
 
 /// The checksum of RFC 7292, with the hash, salt and iterations of `mac`.
-fn checksum(mac: &MacData, password: &Password<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError> {
-    fn with<D>(mac: &MacData, password: &Password<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError>
+fn compute_mac(mac: &MacData, password: &KeyStorePassword<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError> {
+    fn with<D>(mac: &MacData, password: &KeyStorePassword<'_>, contents: &[u8]) -> Result<Vec<u8>, KeyStoreError>
     where
         D: Digest + FixedOutputReset + BlockSizeUser,
     {
@@ -176,7 +186,7 @@ fn verify_pbmac1(mac: &MacData, password: &str, contents: &[u8]) -> Result<(), K
 }
 
 /// The first key by alias that has a certificate, in PKCS8, with its certificate chain.
-pub fn identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
+pub fn first_identity(archive: Pkcs12Archive) -> Option<(Vec<u8>, Vec<CertificateDer<'static>>)> {
     let Pkcs12Archive { mut keys, certs, .. } = archive;
     keys.sort_by(|one, other| one.friendly_name.cmp(&other.friendly_name));
     let certificate_of = |key: &PrivateKeyBag| {

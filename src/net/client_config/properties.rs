@@ -103,9 +103,9 @@ fn parse_java(text: &str) -> Result<Vec<Property>, String> {
 /// Key and value of a line in Java's format, separated by the first `=`, `:` or blank that is not escaped.
 fn split_key_value(line: &str) -> (&str, &str) {
     let mut is_escaped = false;
-    let end = line.find(|sign: char| {
-        let ends = !is_escaped && (matches!(sign, '=' | ':') || sign.is_whitespace());
-        is_escaped = sign == '\\' && !is_escaped;
+    let end = line.find(|character: char| {
+        let ends = !is_escaped && (matches!(character, '=' | ':') || character.is_whitespace());
+        is_escaped = character == '\\' && !is_escaped;
         ends
     });
     let Some(end) = end else { return (line, "") };
@@ -116,23 +116,23 @@ fn split_key_value(line: &str) -> (&str, &str) {
 fn unescape(text: &str, line: usize) -> Result<String, String> {
     let mut result = String::with_capacity(text.len());
     let mut units = Vec::new();
-    let mut signs = text.chars();
-    while let Some(sign) = signs.next() {
-        if sign != '\\' {
-            result.push(sign);
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        if character != '\\' {
+            result.push(character);
             continue;
         }
-        match signs.next() {
+        match characters.next() {
             Some('t') => result.push('\t'),
             Some('n') => result.push('\n'),
             Some('r') => result.push('\r'),
             Some('f') => result.push('\u{c}'),
             Some('u') => {
-                let digits: String = signs.by_ref().take(4).collect();
+                let digits: String = characters.by_ref().take(4).collect();
                 let unit = u16::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4);
                 units.push(unit.ok_or_else(|| format!("line {line}: \\u wants four hexadecimal digits"))?);
                 // Characters beyond 16 bits are two of these in a row.
-                if !signs.as_str().starts_with("\\u") {
+                if !characters.as_str().starts_with("\\u") {
                     result.push_str(&String::from_utf16_lossy(&units));
                     units.clear();
                 }
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_file_of_librdkafka_a_backslash_is_one() {
+    fn a_backslash_is_literal_in_a_librdkafka_file() {
         let text = "metadata.broker.list = broker:9093\n#sasl.password=old\nsasl.password=a\\tb:c=d\\\nssl.ca.location=C:\\ca.pem";
         assert_eq!(
             pairs(text),
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn editors_of_every_system_may_have_written_it() {
+    fn encodings_and_line_endings_of_every_system_are_read() {
         let utf16: Vec<u8> = [0xFF, 0xFE].into_iter().chain("a=ä".encode_utf16().flat_map(u16::to_le_bytes)).collect();
         for bytes in [b"\xEF\xBB\xBFa=\xC3\xA4".as_slice(), b"a=\xE4", &utf16] {
             assert_eq!(decode_text(bytes), "a=ä", "{bytes:?}");

@@ -12,25 +12,25 @@ const PROVIDERS: &str = "config.providers";
 
 #[derive(Clone, Copy)]
 enum ConfigProvider {
-    Variable,
+    EnvVar,
     File,
-    Folder,
+    Directory,
 }
 
 /// Replaces references by the providers' values, and removes the settings that name the providers.
 ///
 /// # Errors
 /// The line with an unknown provider or value.
-pub fn resolve(settings: Vec<Property>) -> Result<Vec<Property>, String> {
+pub fn resolve_references(settings: Vec<Property>) -> Result<Vec<Property>, String> {
     let value = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let mut providers = Vec::new();
     for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim) {
         let class = format!("{PROVIDERS}.{name}.class");
         let class = value(&class).ok_or_else(|| format!("{class} is missing"))?;
         let provider = match class.value.trim().rsplit('.').next() {
-            Some("EnvVarConfigProvider") => ConfigProvider::Variable,
+            Some("EnvVarConfigProvider") => ConfigProvider::EnvVar,
             Some("FileConfigProvider") => ConfigProvider::File,
-            Some("DirectoryConfigProvider") => ConfigProvider::Folder,
+            Some("DirectoryConfigProvider") => ConfigProvider::Directory,
             _ => return Err(format!("line {}: {}: it runs in Java only", class.line, class.key)),
         };
         providers.push((format!("${{{name}:"), provider));
@@ -59,12 +59,12 @@ impl ConfigProvider {
         // A variable has no path, but the path may be present and empty.
         let (path, key) = reference.rsplit_once(':').unwrap_or(("", reference));
         match self {
-            ConfigProvider::Variable => std::env::var(key).ok(),
+            ConfigProvider::EnvVar => std::env::var(key).ok(),
             ConfigProvider::File => {
                 let settings = properties::parse(&properties::decode_text(&fs::read(path).ok()?)).ok()?;
                 settings.into_iter().rev().find(|setting| setting.key == key).map(|setting| setting.value)
             }
-            ConfigProvider::Folder => {
+            ConfigProvider::Directory => {
                 fs::read(Path::new(path).join(key)).ok().map(|bytes| properties::decode_text(&bytes))
             }
         }
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     fn resolved(text: &str) -> Result<Vec<(String, String)>, String> {
-        let settings = resolve(properties::parse(text).expect("settings"))?;
+        let settings = resolve_references(properties::parse(text).expect("settings"))?;
         Ok(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
     }
 
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_that_runs_in_java_and_a_value_that_is_not_there_refuse() {
+    fn a_java_provider_or_a_missing_value_is_an_error() {
         let text = "config.providers=vault\nconfig.providers.vault.class=com.example.VaultProvider\na=${vault:x}";
         assert!(resolved(text).expect_err("not known").contains("line 2"));
         let text =

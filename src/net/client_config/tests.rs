@@ -1,10 +1,10 @@
 //! Typical configurations, and their results.
 
 use super::*;
-use kafkarium_client::sasl::{Credentials, SaslMechanism};
+use kafkarium_client::sasl::{SaslCredentials, SaslMechanism};
 
-const OPTIONS: ConnectOptions<'_> =
-    ConnectOptions { servers: None, fallback_servers: None, client_id: "test", is_insecure: false };
+const OPTIONS: ConnectOverrides<'_> =
+    ConnectOverrides { servers: None, fallback_servers: None, client_id: "test", is_insecure: false };
 
 /// A certificate and its key, in PEM.
 fn certificate() -> (String, String) {
@@ -25,7 +25,7 @@ impl ConfigDir {
         path
     }
 
-    fn access(&self, text: &str) -> Result<ConnectionConfig, String> {
+    fn connection_config(&self, text: &str) -> Result<ConnectionConfig, String> {
         ClientProperties::read(&self.write("client.properties", text))?.connection_config(OPTIONS)
     }
 }
@@ -35,20 +35,20 @@ async fn a_java_configuration_of_a_cloud_works_as_it_is() {
     let folder = ConfigDir::new();
     let (ca, _) = certificate();
     folder.write("ca.pem", ca);
-    let access = folder
-        .access(
+    let config = folder
+        .connection_config(
             "# Required connection configs\r\nbootstrap.servers=pkc-1.cloud:9092\r\nsecurity.protocol=SASL_SSL\r\nssl.truststore.type=PEM\r\n\
              ssl.truststore.location=ca.pem\r\nsasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
              username='KEY' password='SECRET';\r\nsasl.mechanism=PLAIN\r\nclient.dns.lookup=use_all_dns_ips\r\nacks=all\r\n",
         )
         .expect("it works");
-    assert_eq!((access.bootstrap_servers().as_str(), access.client_id.as_str()), ("pkc-1.cloud:9092", "test"));
-    assert!(access.tls.is_some() && !access.is_insecure());
-    let account = access.account.as_ref().expect("a login");
+    assert_eq!((config.bootstrap_servers().as_str(), config.client_id.as_str()), ("pkc-1.cloud:9092", "test"));
+    assert!(config.tls.is_some() && !config.is_insecure());
+    let account = config.account.as_ref().expect("a login");
     let expected =
-        Credentials::Password { user: "KEY".to_owned(), password: "SECRET".into(), is_delegation_token: false };
+        SaslCredentials::Password { user: "KEY".to_owned(), password: "SECRET".into(), is_delegation_token: false };
     assert_eq!((account.mechanism, account.credentials().await), (SaslMechanism::Plain, Ok(expected)));
-    assert!(!format!("{access:?}").contains("SECRET"), "{access:?}");
+    assert!(!format!("{config:?}").contains("SECRET"), "{config:?}");
 }
 
 #[tokio::test]
@@ -56,22 +56,22 @@ async fn a_configuration_of_librdkafka_works_as_it_is() {
     let folder = ConfigDir::new();
     let (certificate, key) = certificate();
     let both = folder.write("both.pem", format!("{key}{certificate}"));
-    let access = folder
-        .access(&format!(
+    let config = folder
+        .connection_config(&format!(
             "metadata.broker.list=a:1,b:2\nsecurity.protocol=sasl_ssl\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=ada\n\
              sasl.password=a\\b=c\nssl.ca.location={0}\nssl.certificate.location={0}\nssl.key.location={0}\n",
             both.display()
         ))
         .expect("it works");
-    assert_eq!(access.bootstrap_servers(), "a:1,b:2");
-    let account = access.account.expect("a login");
+    assert_eq!(config.bootstrap_servers(), "a:1,b:2");
+    let account = config.account.expect("a login");
     let expected =
-        Credentials::Password { user: "ada".to_owned(), password: "a\\b=c".into(), is_delegation_token: false };
+        SaslCredentials::Password { user: "ada".to_owned(), password: "a\\b=c".into(), is_delegation_token: false };
     assert_eq!((account.mechanism, account.credentials().await), (SaslMechanism::ScramSha512, Ok(expected)));
 }
 
 #[test]
-fn a_certificate_may_stand_in_the_configuration_itself() {
+fn a_certificate_may_be_inline() {
     let folder = ConfigDir::new();
     let (certificate, key) = certificate();
     let lines = |text: &str| text.trim().replace('\n', " \\\n  ");
@@ -81,11 +81,11 @@ fn a_certificate_may_stand_in_the_configuration_itself() {
         lines(&certificate),
         lines(&key)
     );
-    folder.access(&text).expect("it works");
+    folder.connection_config(&text).expect("it works");
 }
 
 #[test]
-fn what_is_unsafe_to_ignore_refuses_with_its_line() {
+fn an_unsupported_security_setting_is_an_error_with_its_line() {
     let folder = ConfigDir::new();
     for (text, reason) in [
         (
@@ -110,7 +110,7 @@ fn what_is_unsafe_to_ignore_refuses_with_its_line() {
         ("bootstrap.servers=SSL://a:1\nsecurity.protocol=SASL_SSL", "says something else"),
         ("hunter2", "line 1 is no setting"),
     ] {
-        let refused = folder.access(text).expect_err(text);
+        let refused = folder.connection_config(text).expect_err(text);
         assert!(refused.contains(reason), "{refused}");
         assert!(!refused.contains("hunter2"), "{refused}");
     }
@@ -120,14 +120,14 @@ fn what_is_unsafe_to_ignore_refuses_with_its_line() {
 fn an_unknown_harmless_setting_is_a_warning_with_its_line() {
     let folder = ConfigDir::new();
     let path = folder.write("client.properties", "acks=all\nbootstrap.server=a:1\nssl.key.password=\"x\"\n");
-    let notes = ClientProperties::read(&path).expect("read").warnings();
-    assert_eq!(notes.len(), 2, "{notes:?}");
-    assert!(notes[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"), "{notes:?}");
-    assert!(notes[1].contains("line 3: ssl.key.password: the quotes"), "{notes:?}");
+    let warnings = ClientProperties::read(&path).expect("read").warnings();
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].ends_with("line 2: bootstrap.server: it is not known here, and left out"), "{warnings:?}");
+    assert!(warnings[1].contains("line 3: ssl.key.password: the quotes"), "{warnings:?}");
 }
 
 #[tokio::test]
-async fn a_password_may_be_elsewhere() {
+async fn a_password_may_come_from_an_external_source() {
     let folder = ConfigDir::new();
     folder.write("password", "hunter2\n");
     let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=ada\n";
@@ -136,28 +136,28 @@ async fn a_password_may_be_elsewhere() {
         "sasl.password.command=echo hunter2",
         "sasl.password.env=KAFKARIUM_TEST_PASSWORD",
     ] {
-        let access = folder.access(&format!("{login}{source}"));
+        let config = folder.connection_config(&format!("{login}{source}"));
         if source.contains("env") {
-            assert!(access.expect_err("not set").contains("the variable KAFKARIUM_TEST_PASSWORD is not set"));
+            assert!(config.expect_err("not set").contains("the variable KAFKARIUM_TEST_PASSWORD is not set"));
             continue;
         }
-        let Ok(Credentials::Password { password, .. }) =
-            access.expect(source).account.expect("a login").credentials().await
+        let Ok(SaslCredentials::Password { password, .. }) =
+            config.expect(source).account.expect("a login").credentials().await
         else {
             panic!("no password")
         };
         assert_eq!(password.reveal(), "hunter2", "{source}");
     }
-    let failed = folder.access(&format!("{login}sasl.password.command=exit 3")).expect_err("it fails");
+    let failed = folder.connection_config(&format!("{login}sasl.password.command=exit 3")).expect_err("it fails");
     assert!(failed.contains("line 4: sasl.password.command: the command failed (exit status: 3)"), "{failed}");
 }
 
 #[test]
 fn a_listener_name_selects_the_security_protocol() {
     let folder = ConfigDir::new();
-    let access = folder.access("bootstrap.servers=SSL://a:1,SSL://b:1").expect("it works");
-    assert!(access.tls.is_some() && access.account.is_none());
-    assert!(folder.access("bootstrap.servers=PLAINTEXT://a:1").expect("it works").tls.is_none());
+    let config = folder.connection_config("bootstrap.servers=SSL://a:1,SSL://b:1").expect("it works");
+    assert!(config.tls.is_some() && config.account.is_none());
+    assert!(folder.connection_config("bootstrap.servers=PLAINTEXT://a:1").expect("it works").tls.is_none());
 }
 
 #[tokio::test]
@@ -171,7 +171,9 @@ async fn tokens_of_kafka_4_1_and_of_google_s_tools_are_understood() {
     let with = |class: &str| {
         let package = "org.apache.kafka.common.security.oauthbearer";
         let classes = format!("sasl.oauthbearer.jwt.validator.class={package}.DefaultJwtValidator\n");
-        folder.access(&format!("{login}{endpoint}{classes}sasl.oauthbearer.jwt.retriever.class={package}.{class}"))
+        folder.connection_config(&format!(
+            "{login}{endpoint}{classes}sasl.oauthbearer.jwt.retriever.class={package}.{class}"
+        ))
     };
     with("ClientCredentialsJwtRetriever").expect("it is what we do");
     let refused = with("JwtBearerJwtRetriever").expect_err("nobody signs an assertion here");
@@ -179,8 +181,8 @@ async fn tokens_of_kafka_4_1_and_of_google_s_tools_are_understood() {
     let google = "bootstrap.servers=bootstrap.shop.europe-west1.managedkafka.p1.cloud.goog:9092\nsasl.username=me@example.org\n\
                   ssl.truststore.location=authority.pem\nsasl.oauthbearer.token.command=echo ya29.a0\n";
     folder.write("authority.pem", &certificate().0);
-    let access = folder.access(&format!("{login}{google}")).expect("it works");
-    let Ok(Credentials::Token { token, .. }) = access.account.expect("a login").credentials().await else {
+    let config = folder.connection_config(&format!("{login}{google}")).expect("it works");
+    let Ok(SaslCredentials::Token { token, .. }) = config.account.expect("a login").credentials().await else {
         panic!("no token")
     };
     assert_eq!(token.reveal().split('.').count(), 3, "the token of the tool is in another");

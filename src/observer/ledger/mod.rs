@@ -1,7 +1,7 @@
 //! The ledger: tracks every record of our own producers from its acknowledgement until it is read, and counts the lost, duplicated and reordered
 //! ones, with their offsets.
 //!
-//! Each record has a [`RecordTag`] in a header. Producers report the result of each record, and consumers report the records in the order in which they
+//! Each record has a [`LedgerTag`] in a header. Producers report the result of each record, and consumers report the records in the order in which they
 //! read them. The demo workload, `produce --rate` and simulated clusters use the same code.
 //!
 //! Invariants: memory is bounded by the records in flight and by [`WINDOW_MAX`] records per partition, not by the total. A record that was counted as
@@ -28,33 +28,33 @@ const WINDOW_MAX: usize = 4_096;
 
 /// Identifies a load in the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LoadId(pub u64);
+pub struct WorkloadId(pub u64);
 
 /// The tag of each of our records: its load, and its number in that load, from 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct RecordTag {
-    pub load: LoadId,
+pub struct LedgerTag {
+    pub load: WorkloadId,
     pub number: u64,
 }
 
-impl fmt::Display for RecordTag {
+impl fmt::Display for LedgerTag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}/{}", self.load.0, self.number)
     }
 }
 
-impl RecordTag {
+impl LedgerTag {
     /// Parses the format of `Display`; `None` for anything else.
-    pub fn parse(text: &[u8]) -> Option<RecordTag> {
+    pub fn parse(text: &[u8]) -> Option<LedgerTag> {
         let (load, number) = std::str::from_utf8(text).ok()?.split_once('/')?;
-        let load = LoadId(u64::from_str_radix(load, 16).ok()?);
-        Some(RecordTag { load, number: number.parse().ok()? })
+        let load = WorkloadId(u64::from_str_radix(load, 16).ok()?);
+        Some(LedgerTag { load, number: number.parse().ok()? })
     }
 }
 
 /// Records that were acknowledged and lost.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RecordLoss {
+pub struct AckedRecordLoss {
     /// How many, over all partitions.
     pub count: u64,
     /// The first partition concerned.
@@ -72,7 +72,7 @@ pub struct RecordLoss {
 pub struct LedgerReport {
     pub counts: LedgerView,
     /// The lost records, if there are any.
-    pub lost: Option<RecordLoss>,
+    pub lost: Option<AckedRecordLoss>,
 }
 
 impl LedgerReport {
@@ -94,7 +94,7 @@ impl LedgerReport {
 
 /// The numbers of a load's records that were acknowledged and read.
 #[derive(Debug, Clone, Default)]
-struct LoadState {
+struct WorkloadLedger {
     acks: Acks,
     acked: RangeSet,
     consumed: RangeSet,
@@ -102,15 +102,15 @@ struct LoadState {
 
 /// The state of a partition.
 #[derive(Debug, Clone, Default)]
-struct TrackedPartition {
+struct PartitionLedger {
     /// The first offset that consumers read: records below it are not tracked.
     from: Option<i64>,
     /// The last records that were read: offset and tag, in order of offset.
-    window: VecDeque<(i64, Option<RecordTag>)>,
+    window: VecDeque<(i64, Option<LedgerTag>)>,
     /// Acknowledged and not read yet, by offset.
-    unread: BTreeMap<i64, RecordTag>,
+    unread: BTreeMap<i64, LedgerTag>,
     /// The highest number read of each load.
-    newest: BTreeMap<LoadId, u64>,
+    newest: BTreeMap<WorkloadId, u64>,
 }
 
 /// Tracks the records of our own producers from acknowledgement to read, and counts the lost, duplicated and
@@ -118,16 +118,16 @@ struct TrackedPartition {
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     counts: LedgerView,
-    loads: BTreeMap<LoadId, LoadState>,
-    partitions: BTreeMap<TopicPartition, TrackedPartition>,
+    loads: BTreeMap<WorkloadId, WorkloadLedger>,
+    partitions: BTreeMap<TopicPartition, PartitionLedger>,
     /// Acknowledged and lost, with partition and offset.
-    lost: BTreeMap<RecordTag, (TopicPartition, i64)>,
+    lost: BTreeMap<LedgerTag, (TopicPartition, i64)>,
 }
 
 impl Ledger {
     /// Begins a load. Records with its tag count from now on.
-    pub fn start_load(&mut self, load: LoadId, acks: Acks) {
-        self.loads.insert(load, LoadState { acks, ..LoadState::default() });
+    pub fn start_load(&mut self, load: WorkloadId, acks: Acks) {
+        self.loads.insert(load, WorkloadLedger { acks, ..WorkloadLedger::default() });
     }
 
     /// A consumer of a partition begins at an offset.
@@ -143,7 +143,7 @@ impl Ledger {
     }
 
     /// A record was acknowledged. Offsets below zero are unknown (acks=0, or a retry that the broker had already).
-    pub fn on_acked(&mut self, tag: RecordTag, partition: &TopicPartition, offset: i64) {
+    pub fn on_acked(&mut self, tag: LedgerTag, partition: &TopicPartition, offset: i64) {
         let Some(load) = self.loads.get_mut(&tag.load) else { return };
         if load.acks == Acks::None || !load.acked.insert(tag.number) {
             return;
@@ -170,7 +170,7 @@ impl Ledger {
     }
 
     /// A record was read. Records without a tag of ours are reported too: they show which offsets were reused.
-    pub(crate) fn on_read(&mut self, partition: &TopicPartition, offset: i64, tag: Option<RecordTag>) {
+    pub(crate) fn on_read(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
         let tag = tag.filter(|tag| self.loads.contains_key(&tag.load));
         let tracked = self.partitions.entry(partition.clone()).or_default();
         tracked.from.get_or_insert(offset);
@@ -233,7 +233,7 @@ impl Ledger {
     }
 
     /// Counts acknowledged records as lost if a consumer passed their offsets without finding them.
-    fn mark_skipped_lost(&mut self, partition: &TopicPartition, offset: i64, tag: Option<RecordTag>) {
+    fn mark_skipped_lost(&mut self, partition: &TopicPartition, offset: i64, tag: Option<LedgerTag>) {
         let tracked = self.partitions.get_mut(partition).expect("a partition that is read");
         let ahead = tracked.unread.split_off(&(offset + 1));
         let passed = std::mem::replace(&mut tracked.unread, ahead);
@@ -244,7 +244,7 @@ impl Ledger {
         }
     }
 
-    fn count_read(&mut self, partition: &TopicPartition, tag: RecordTag) {
+    fn count_read(&mut self, partition: &TopicPartition, tag: LedgerTag) {
         let load = self.loads.get_mut(&tag.load).expect("only tags of known loads come here");
         if self.lost.remove(&tag).is_some() {
             // It was not lost after all.
@@ -269,9 +269,9 @@ impl Ledger {
     }
 
     /// Takes back records that were read and are no longer in the log.
-    fn revoke_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<RecordTag>)>) {
+    fn revoke_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<LedgerTag>)>) {
         // If a record was written twice, the other one may still be there.
-        let retained: BTreeSet<RecordTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
+        let retained: BTreeSet<LedgerTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
         {
             Some(tracked) => tracked.window.iter().filter_map(|(_, tag)| *tag).collect(),
             None => BTreeSet::new(),
@@ -291,7 +291,7 @@ impl Ledger {
         }
     }
 
-    fn mark_lost(&mut self, tag: RecordTag, partition: TopicPartition, offset: i64) {
+    fn mark_lost(&mut self, tag: LedgerTag, partition: TopicPartition, offset: i64) {
         if self.lost.insert(tag, (partition, offset)).is_none() {
             self.counts.lost += 1;
         }
@@ -310,7 +310,7 @@ impl Ledger {
                 offsets.fold((i64::MAX, i64::MIN), |(first, last), offset| (first.min(offset), last.max(offset)));
             let acks = self.loads.get(&tag.load).map_or(Acks::All, |load| load.acks);
             let count = self.counts.lost;
-            RecordLoss { count, partition: partition.clone(), first_offset, last_offset, acks }
+            AckedRecordLoss { count, partition: partition.clone(), first_offset, last_offset, acks }
         });
         LedgerReport { counts: self.counts, lost }
     }
@@ -325,10 +325,10 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    const LOAD: LoadId = LoadId(7);
+    const LOAD: WorkloadId = WorkloadId(7);
 
-    fn tag(number: u64) -> RecordTag {
-        RecordTag { load: LOAD, number }
+    fn tag(number: u64) -> LedgerTag {
+        LedgerTag { load: LOAD, number }
     }
 
     fn partition() -> TopicPartition {
@@ -476,7 +476,7 @@ mod tests {
     fn records_of_others_and_of_loads_without_acknowledgements_do_not_count() {
         let mut ledger = acked(3, Acks::None);
         ledger.on_read(&partition(), 0, None);
-        ledger.on_read(&partition(), 1, Some(RecordTag { load: LoadId(8), number: 1 }));
+        ledger.on_read(&partition(), 1, Some(LedgerTag { load: WorkloadId(8), number: 1 }));
         assert_eq!(ledger.report(), LedgerReport { counts: LedgerView::default(), lost: None });
     }
 
@@ -499,7 +499,7 @@ mod tests {
 
     #[test]
     fn a_tag_is_read_as_it_is_written() {
-        assert_eq!(RecordTag::parse(tag(12).to_string().as_bytes()), Some(tag(12)));
-        assert!([&b""[..], b"x/1", b"7", b"\xff/1", b"7/-1"].iter().all(|text| RecordTag::parse(text).is_none()));
+        assert_eq!(LedgerTag::parse(tag(12).to_string().as_bytes()), Some(tag(12)));
+        assert!([&b""[..], b"x/1", b"7", b"\xff/1", b"7/-1"].iter().all(|text| LedgerTag::parse(text).is_none()));
     }
 }

@@ -4,14 +4,14 @@
 //!
 //! Not here: the ledger's conclusions, and the consumer.
 
-use super::{Ledger, RecordTag, TAG_HEADER};
+use super::{Ledger, LedgerTag, TAG_HEADER};
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use std::collections::BTreeMap;
 
 /// The position of a consumer in a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct PartitionPosition {
+struct ConsumerPosition {
     next: i64,
     /// The broker reported that the position is out of range, and the consumer is looking for a new one.
     is_out_of_range: bool,
@@ -21,16 +21,16 @@ struct PartitionPosition {
 
 /// Tracks the position of a consumer in each partition, and reports its reads and resets to the ledger.
 #[derive(Debug, Clone, Default)]
-pub struct PositionTracker {
-    positions: BTreeMap<TopicPartition, PartitionPosition>,
+pub struct ConsumerPositionTracker {
+    positions: BTreeMap<TopicPartition, ConsumerPosition>,
 }
 
-impl PositionTracker {
+impl ConsumerPositionTracker {
     /// Records that were read, in order within each partition.
     pub fn on_records(&mut self, ledger: &mut Ledger, records: &[ConsumerRecord]) {
         for read in records {
             let header = read.record.headers.iter().find(|(name, _)| name == TAG_HEADER);
-            let tag = header.and_then(|(_, value)| RecordTag::parse(value.as_ref()?));
+            let tag = header.and_then(|(_, value)| LedgerTag::parse(value.as_ref()?));
             ledger.on_read(&read.partition, read.record.offset, tag);
         }
     }
@@ -46,7 +46,7 @@ impl PositionTracker {
         let Some(position) = self.positions.get_mut(partition) else {
             if let Some(next) = next {
                 ledger.on_read_start(partition, next);
-                self.positions.insert(partition.clone(), PartitionPosition { next, ..PartitionPosition::default() });
+                self.positions.insert(partition.clone(), ConsumerPosition { next, ..ConsumerPosition::default() });
             }
             return;
         };
@@ -78,34 +78,34 @@ impl PositionTracker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::LoadId;
+    use crate::ledger::WorkloadId;
     use bytes::Bytes;
     use kafkarium_command::Acks;
     use kafkarium_protocol::records::Record;
 
-    const LOAD: LoadId = LoadId(1);
+    const LOAD: WorkloadId = WorkloadId(1);
 
     fn partition() -> TopicPartition {
         TopicPartition::new("orders", 0)
     }
 
     fn record(offset: i64, number: u64) -> ConsumerRecord {
-        let tag = RecordTag { load: LOAD, number }.to_string();
+        let tag = LedgerTag { load: LOAD, number }.to_string();
         let headers = vec![("source".to_owned(), None), (TAG_HEADER.to_owned(), Some(Bytes::from(tag)))];
         let record = Record { offset, timestamp: 0, key: None, value: None, headers };
         ConsumerRecord { partition: partition(), record, leader_epoch: 0 }
     }
 
     /// A ledger and a consumer at 0, with records 1 to 6 acknowledged at offsets 0 to 5 and the first four read.
-    fn partly_read() -> (Ledger, PositionTracker) {
-        let (mut ledger, mut tracker) = (Ledger::default(), PositionTracker::default());
+    fn partly_read() -> (Ledger, ConsumerPositionTracker) {
+        let (mut ledger, mut tracker) = (Ledger::default(), ConsumerPositionTracker::default());
         ledger.start_load(LOAD, Acks::Leader);
         tracker.update_position(&mut ledger, &partition(), None, -1);
         assert!(!tracker.is_ready(1));
         tracker.update_position(&mut ledger, &partition(), Some(0), 0);
         assert!(tracker.is_ready(1));
         for number in 1..=6_u64 {
-            ledger.on_acked(RecordTag { load: LOAD, number }, &partition(), i64::try_from(number).expect("small") - 1);
+            ledger.on_acked(LedgerTag { load: LOAD, number }, &partition(), i64::try_from(number).expect("small") - 1);
         }
         let records: Vec<_> =
             (0..4).map(|offset| record(offset, u64::try_from(offset).expect("positive") + 1)).collect();

@@ -63,7 +63,7 @@ mod tests {
     fn it_agrees_with_a_plain_set() {
         let (mut rng, mut ranges, mut model) = (Prng::new(3), RangeSet::default(), BTreeSet::new());
         for _ in 0..20_000 {
-            let number = rng.below(200);
+            let number = rng.next_below(200);
             if rng.chance(1, 2) {
                 assert_eq!(ranges.insert(number), model.insert(number));
             } else {

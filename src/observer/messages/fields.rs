@@ -5,15 +5,15 @@
 //!
 //! Not here: the columns of the list (`summary`).
 
-use super::{MessageBody, summary};
-use crate::view::{WireDetail, WireField};
+use super::{CapturedBody, summary};
+use crate::view::{MessageDetail, MessageField};
 use bytes::Bytes;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::field_tree::FieldTree;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::field_tree::FrameFieldTree;
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use kafkarium_protocol::records;
 use kafkarium_protocol::schema::FieldType;
 use std::ops::Range;
@@ -27,20 +27,20 @@ const VALUE_CHARACTERS: usize = 80;
 const RECORDS_SHOWN: usize = 3;
 
 /// A message's contents.
-pub(super) fn message_detail(id: u64, body: &MessageBody) -> WireDetail {
+pub(super) fn message_detail(id: u64, body: &CapturedBody) -> MessageDetail {
     let summary = summary::summarize(body);
     let meaning = api_description(summary.api, summary.is_response);
-    let (mut frame, tree) = summary::frame_and_tree(body, DETAIL_FIELDS);
+    let (mut frame, tree) = summary::encode_with_fields(body, DETAIL_FIELDS);
     let (fields, left_out) = match (body, tree) {
-        (MessageBody::Peer(message), _) => fields_of_peer(message),
-        (_, Some(tree)) => (fields_of_frame(&frame, &tree), tree.omitted),
+        (CapturedBody::Peer(message), _) => peer_message_fields(message),
+        (_, Some(tree)) => (frame_fields(&frame, &tree), tree.omitted),
         (_, None) => (Vec::new(), 0),
     };
     frame.truncate(DETAIL_BYTES);
-    WireDetail { id, fields, left_out, bytes: frame, meaning }
+    MessageDetail { id, fields, left_out, bytes: frame, meaning }
 }
 
-fn fields_of_frame(frame: &[u8], tree: &FieldTree) -> Vec<WireField> {
+fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<MessageField> {
     let mut fields = Vec::new();
     let mut api = None;
     for node in &tree.nodes {
@@ -48,9 +48,9 @@ fn fields_of_frame(frame: &[u8], tree: &FieldTree) -> Vec<WireField> {
         if node.name == "RequestApiKey" {
             api = value.parse().ok().and_then(ApiKey::from_key);
         }
-        fields.push(WireField {
+        fields.push(MessageField {
             name: node.index.map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
-            note: value_note(node.name, &value, api),
+            note: describe_value(node.name, &value, api),
             value: truncate_value(&value),
             depth: node.depth,
             range: Some(node.range.clone()),
@@ -65,7 +65,7 @@ fn fields_of_frame(frame: &[u8], tree: &FieldTree) -> Vec<WireField> {
 }
 
 /// What a value means.
-fn value_note(name: &str, value: &str, api: Option<ApiKey>) -> String {
+fn describe_value(name: &str, value: &str, api: Option<ApiKey>) -> String {
     let note = match (name, value) {
         ("RequestApiKey", _) => api.map_or("", ApiKey::name),
         ("Acks", "-1") => "all in-sync replicas",
@@ -82,7 +82,7 @@ fn value_note(name: &str, value: &str, api: Option<ApiKey>) -> String {
 }
 
 /// The headers of the record batches in a range of a frame, and the first records of each.
-fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<WireField>) {
+fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<MessageField>) {
     let mut at = range.start;
     while fields.len() < DETAIL_FIELDS
         && at + HEADER_SIZE <= range.end
@@ -91,7 +91,7 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
         let header = BatchHeader::parse(head);
         let end = (at + header.size()).min(range.end);
         let mut field = |name: &str, value: String, note: String, deeper: usize, range: Range<usize>| {
-            fields.push(WireField { name: name.to_owned(), value, note, depth: depth + deeper, range: Some(range) });
+            fields.push(MessageField { name: name.to_owned(), value, note, depth: depth + deeper, range: Some(range) });
         };
         let count = usize::try_from(header.record_count).unwrap_or(0);
         let text = format!("{count} record{}, {} bytes", if count == 1 { "" } else { "s" }, end - at);
@@ -149,12 +149,12 @@ fn format_attributes(header: &BatchHeader) -> String {
 }
 
 /// Typed messages are never encoded: their fields are those of the Rust types, in Rust's debug format.
-fn fields_of_peer(message: &PeerMessage) -> (Vec<WireField>, usize) {
+fn peer_message_fields(message: &PeerMessage) -> (Vec<MessageField>, usize) {
     let text = match &message.body {
-        PeerBody::Request(request) => {
+        PeerMessageBody::Request(request) => {
             format!("{:#?}", secrets::redact_peer_request(request).as_ref().unwrap_or(request))
         }
-        PeerBody::Response(response) => {
+        PeerMessageBody::Response(response) => {
             format!("{:#?}", secrets::redact_peer_response(response).as_ref().unwrap_or(response))
         }
     };
@@ -176,7 +176,7 @@ fn fields_of_peer(message: &PeerMessage) -> (Vec<WireField>, usize) {
         // The type of a nested structure is not shown.
         let value = if has_more { "" } else { value };
         let (name, value, note) = (name.to_owned(), truncate_value(value), String::new());
-        fields.push(WireField { name, value, note, depth, range: None });
+        fields.push(MessageField { name, value, note, depth, range: None });
     }
     (fields, left_out)
 }

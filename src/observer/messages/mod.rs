@@ -9,12 +9,12 @@
 mod fields;
 mod summary;
 
-use crate::view::{LinkTraffic, WireEnd, WireMessage, WireRequest, WireState, WireView};
+use crate::view::{LinkTraffic, MessageDelivery, MessageEndpoint, MessageRow, MessagesView, MessagesViewRequest};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
 use summary::MessageSummary;
@@ -36,34 +36,39 @@ const ROUTINE_APIS: [&str; 7] = [
 
 /// Identifies a message in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MessageKey {
+pub enum InFlightMessageKey {
     /// Between brokers: sender, receiver and correlation id.
-    Peer(BrokerId, BrokerId, u64, MessageRole),
+    Peer(BrokerId, BrokerId, u64, RpcDirection),
     /// Between a client and a broker: the connection, and the number of the request on it.
-    Client(ConnectionId, u64, MessageRole),
+    Client(ConnectionId, u64, RpcDirection),
 }
 
 /// Whether a message is a request or a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MessageRole {
+pub enum RpcDirection {
     Request,
     Response,
 }
 
-impl MessageKey {
+impl InFlightMessageKey {
     /// The key of the response to a request, or of the request of a response.
-    fn counterpart(self) -> MessageKey {
-        let opposite = |role| if role == MessageRole::Request { MessageRole::Response } else { MessageRole::Request };
+    fn counterpart(self) -> InFlightMessageKey {
+        let opposite =
+            |role| if role == RpcDirection::Request { RpcDirection::Response } else { RpcDirection::Request };
         match self {
-            MessageKey::Peer(from, to, number, role) => MessageKey::Peer(to, from, number, opposite(role)),
-            MessageKey::Client(connection, number, role) => MessageKey::Client(connection, number, opposite(role)),
+            InFlightMessageKey::Peer(from, to, number, role) => {
+                InFlightMessageKey::Peer(to, from, number, opposite(role))
+            }
+            InFlightMessageKey::Client(connection, number, role) => {
+                InFlightMessageKey::Client(connection, number, opposite(role))
+            }
         }
     }
 }
 
 /// The contents of a message.
 #[derive(Debug, Clone)]
-pub enum MessageBody {
+pub enum CapturedBody {
     /// Between brokers.
     Peer(PeerMessage),
     /// From a client.
@@ -71,12 +76,12 @@ pub enum MessageBody {
     /// To a client, with the header of its request.
     Response(RequestHeader, Response),
     /// A message whose contents are too large to be kept.
-    Outline(MessageOutline),
+    Outline(MessageMetadata),
 }
 
-/// The known facts of a message without its contents.
+/// The API, version, correlation id and size of a message, without its contents.
 #[derive(Debug, Clone)]
-pub struct MessageOutline {
+pub struct MessageMetadata {
     api: &'static str,
     version: Option<i16>,
     correlation_id: u64,
@@ -84,50 +89,51 @@ pub struct MessageOutline {
     size: u64,
 }
 
-impl MessageOutline {
+impl MessageMetadata {
     /// For a message between brokers, with its size in bytes.
-    pub fn from_peer(message: &PeerMessage, size: u64) -> MessageOutline {
-        let (api, is_response) = (summary::api_of_peer(message), matches!(message.body, PeerBody::Response(_)));
-        MessageOutline { api, version: None, correlation_id: message.correlation_id, is_response, size }
+    pub fn from_peer(message: &PeerMessage, size: u64) -> MessageMetadata {
+        let (api, is_response) =
+            (summary::peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
+        MessageMetadata { api, version: None, correlation_id: message.correlation_id, is_response, size }
     }
 
     /// For a client's message, with the size of its records.
-    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> MessageOutline {
+    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> MessageMetadata {
         let correlation_id = u64::from(header.correlation_id.cast_unsigned());
         let (api, version) = (header.api.name(), Some(header.version));
-        MessageOutline { api, version, correlation_id, is_response, size: bytes as u64 }
+        MessageMetadata { api, version, correlation_id, is_response, size: bytes as u64 }
     }
 }
 
 #[derive(Debug)]
-struct RecordedBody {
-    body: MessageBody,
+struct SummarizedBody {
+    body: CapturedBody,
     summary: OnceLock<MessageSummary>,
 }
 
 #[derive(Debug, Clone)]
-struct RingEntry {
+struct CapturedMessage {
     id: u64,
-    key: MessageKey,
+    key: InFlightMessageKey,
     sent: Instant,
-    from: WireEnd,
-    to: WireEnd,
-    state: WireState,
-    recorded: Arc<RecordedBody>,
+    from: MessageEndpoint,
+    to: MessageEndpoint,
+    state: MessageDelivery,
+    recorded: Arc<SummarizedBody>,
 }
 
-impl RingEntry {
+impl CapturedMessage {
     fn api(&self) -> &'static str {
         match &self.recorded.body {
-            MessageBody::Peer(message) => summary::api_of_peer(message),
-            MessageBody::Request(header, _) | MessageBody::Response(header, _) => header.api.name(),
-            MessageBody::Outline(outline) => outline.api,
+            CapturedBody::Peer(message) => summary::peer_api_name(message),
+            CapturedBody::Request(header, _) | CapturedBody::Response(header, _) => header.api.name(),
+            CapturedBody::Outline(outline) => outline.api,
         }
     }
 
     /// Whether it belongs to a client's request that is not routine.
     fn is_notable_client_message(&self) -> bool {
-        let is_client = |end: &WireEnd| matches!(end, WireEnd::Client(_));
+        let is_client = |end: &MessageEndpoint| matches!(end, MessageEndpoint::Client(_));
         (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
     }
 
@@ -135,9 +141,9 @@ impl RingEntry {
         self.recorded.summary.get_or_init(|| summary::summarize(&self.recorded.body))
     }
 
-    fn to_wire_message(&self, hidden_before: u32) -> WireMessage {
+    fn to_wire_message(&self, hidden_before: u32) -> MessageRow {
         let summary = self.summary();
-        WireMessage {
+        MessageRow {
             id: self.id,
             sent_us: self.sent.0 / 1_000,
             from: self.from.clone(),
@@ -157,44 +163,51 @@ impl RingEntry {
 
 /// A bounded buffer of the latest messages, with the delivery state of each.
 #[derive(Debug, Clone, Default)]
-pub struct MessageRing {
+pub struct MessageCaptureRing {
     /// The newest.
-    entries: VecDeque<RingEntry>,
+    entries: VecDeque<CapturedMessage>,
     /// Older messages of clients, without the routine ones.
-    older: VecDeque<RingEntry>,
+    older: VecDeque<CapturedMessage>,
     next_id: u64,
     /// How many messages have arrived, and the last one of them.
     arrivals: (u64, u64),
 }
 
-impl MessageRing {
-    /// Records that a message was sent. The oldest one makes room.
-    pub fn record_sent(&mut self, at: Instant, key: MessageKey, from: WireEnd, to: WireEnd, body: MessageBody) {
+impl MessageCaptureRing {
+    /// Records that a message was sent. The oldest one is evicted.
+    pub fn record_sent(
+        &mut self,
+        at: Instant,
+        key: InFlightMessageKey,
+        from: MessageEndpoint,
+        to: MessageEndpoint,
+        body: CapturedBody,
+    ) {
         if self.entries.len() == CAPACITY {
-            self.older.extend(self.entries.pop_front().filter(RingEntry::is_notable_client_message));
+            self.older.extend(self.entries.pop_front().filter(CapturedMessage::is_notable_client_message));
             if self.older.len() > CAPACITY_OF_CLIENTS {
                 self.older.pop_front();
             }
         }
-        let recorded = Arc::new(RecordedBody { body, summary: OnceLock::new() });
-        let state = WireState::InFlight(None);
-        self.entries.push_back(RingEntry { id: self.next_id, key, sent: at, from, to, state, recorded });
+        let recorded = Arc::new(SummarizedBody { body, summary: OnceLock::new() });
+        let state = MessageDelivery::InFlight(None);
+        self.entries.push_back(CapturedMessage { id: self.next_id, key, sent: at, from, to, state, recorded });
         self.next_id += 1;
     }
 
     /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
-    pub fn set_arrival_time(&mut self, key: MessageKey, at: Instant) -> bool {
-        self.set_state(key, WireState::InFlight(Some(at.0 / 1_000))).is_some()
+    pub fn set_arrival_time(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
+        self.set_state(key, MessageDelivery::InFlight(Some(at.0 / 1_000))).is_some()
     }
 
     /// A link holds a message. False if the ring does not know it.
-    pub fn record_held(&mut self, key: MessageKey) -> bool {
-        self.set_state(key, WireState::Held).is_some()
+    pub fn record_held(&mut self, key: InFlightMessageKey) -> bool {
+        self.set_state(key, MessageDelivery::Held).is_some()
     }
 
     /// A message has arrived. False if the ring does not know it.
-    pub fn record_delivered(&mut self, key: MessageKey, at: Instant) -> bool {
-        let id = self.set_state(key, WireState::Delivered(at.0 / 1_000));
+    pub fn record_delivered(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
+        let id = self.set_state(key, MessageDelivery::Delivered(at.0 / 1_000));
         if let Some(id) = id {
             self.arrivals = (self.arrivals.0 + 1, id);
         }
@@ -202,27 +215,27 @@ impl MessageRing {
     }
 
     /// A message will never arrive. False if the ring does not know it.
-    pub fn record_dropped(&mut self, key: MessageKey, at: Instant, why: &'static str) -> bool {
-        self.set_state(key, WireState::Dropped(at.0 / 1_000, why)).is_some()
+    pub fn record_dropped(&mut self, key: InFlightMessageKey, at: Instant, reason: &'static str) -> bool {
+        self.set_state(key, MessageDelivery::Dropped(at.0 / 1_000, reason)).is_some()
     }
 
     /// Drops the messages in flight to receivers that are gone.
-    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&WireEnd) -> bool) {
+    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&MessageEndpoint) -> bool) {
         let all = self.older.iter_mut().chain(&mut self.entries);
         for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
-            entry.state = WireState::Dropped(at.0 / 1_000, "connection reset");
+            entry.state = MessageDelivery::Dropped(at.0 / 1_000, "connection reset");
         }
     }
 
     /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
-    fn set_state(&mut self, key: MessageKey, state: WireState) -> Option<u64> {
+    fn set_state(&mut self, key: InFlightMessageKey, state: MessageDelivery) -> Option<u64> {
         let newest = self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
         let entry = newest.filter(|entry| entry.state.is_in_flight())?;
         entry.state = state;
         Some(entry.id)
     }
 
-    fn entry(&self, id: u64) -> Option<&RingEntry> {
+    fn entry(&self, id: u64) -> Option<&CapturedMessage> {
         let first = self.entries.front()?.id;
         match id.checked_sub(first) {
             Some(index) => self.entries.get(usize::try_from(index).ok()?),
@@ -231,12 +244,12 @@ impl MessageRing {
     }
 
     /// All messages, in the order in which they were sent.
-    fn all(&self) -> impl Iterator<Item = &RingEntry> {
+    fn all(&self) -> impl Iterator<Item = &CapturedMessage> {
         self.older.iter().chain(&self.entries)
     }
 
     /// The key and the state of a message; `None` if the ring has lost it.
-    pub fn find(&self, id: u64) -> Option<(MessageKey, WireState)> {
+    pub fn find(&self, id: u64) -> Option<(InFlightMessageKey, MessageDelivery)> {
         self.entry(id).map(|entry| (entry.key, entry.state))
     }
 
@@ -250,10 +263,10 @@ impl MessageRing {
         self.arrivals
     }
 
-    /// Whether a message matches a filter: see [`WireRequest::filter`].
+    /// Whether a message matches a filter: see [`MessagesViewRequest::filter`].
     pub fn matches_filter(&self, id: u64, terms: &str) -> bool {
         let filter = MessageFilter::parse(terms);
-        let matches_term = |entry: &RingEntry| {
+        let matches_term = |entry: &CapturedMessage| {
             (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_wire_message(0))
         };
         self.entry(id).is_some_and(matches_term)
@@ -264,15 +277,15 @@ impl MessageRing {
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
         let since = now.0.saturating_sub(1_000_000_000);
         let first = self.entries.front().filter(|_| self.entries.len() == CAPACITY).map_or(0, |entry| entry.sent.0);
-        let is = |end: &WireEnd, broker: BrokerId| match end {
-            WireEnd::Broker(id) => *id == broker,
-            WireEnd::Client(_) => broker == CLIENTS,
+        let is = |end: &MessageEndpoint, broker: BrokerId| match end {
+            MessageEndpoint::Broker(id) => *id == broker,
+            MessageEndpoint::Client(_) => broker == CLIENTS,
         };
         let mut traffic =
             LinkTraffic { over_ms: now.0.saturating_sub(since.max(first)) / 1_000_000, ..LinkTraffic::default() };
         let mut messages = 0;
         for entry in self.entries.iter().rev().take_while(|entry| entry.sent.0 >= since) {
-            let passes = !matches!(entry.state, WireState::Dropped(..) | WireState::Held);
+            let passes = !matches!(entry.state, MessageDelivery::Dropped(..) | MessageDelivery::Held);
             if passes && is(&entry.from, from) && is(&entry.to, to) {
                 messages += 1;
                 traffic.bytes += entry.summary().size;
@@ -288,19 +301,19 @@ impl MessageRing {
     }
 
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
-    pub fn view(&self, request: &WireRequest, is_paused: bool) -> WireView {
+    pub fn view(&self, request: &MessagesViewRequest, is_paused: bool) -> MessagesView {
         let filter = MessageFilter::parse(&request.filter);
         // A fetch is not routine if its response is not.
-        let notable: BTreeSet<MessageKey> = self
+        let notable: BTreeSet<InFlightMessageKey> = self
             .all()
             .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
             .map(|entry| entry.key.counterpart())
             .collect();
-        let mut messages: Vec<WireMessage> = Vec::new();
+        let mut messages: Vec<MessageRow> = Vec::new();
         // Ids are consecutive, and messages that are not kept have ids too.
         let mut next = self.all().next().map_or(0, |entry| entry.id);
         for entry in self.all() {
-            let is_undelivered = matches!(entry.state, WireState::Dropped(..) | WireState::Held);
+            let is_undelivered = matches!(entry.state, MessageDelivery::Dropped(..) | MessageDelivery::Held);
             let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
             let message = entry.to_wire_message(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
             if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message) {
@@ -319,14 +332,14 @@ impl MessageRing {
             let entry = self.entry(message.id)?;
             Some(fields::message_detail(entry.id, &entry.recorded.body))
         });
-        WireView { messages, recorded: self.entries.len() + self.older.len(), detail, ..WireView::default() }
+        MessagesView { messages, recorded: self.entries.len() + self.older.len(), detail, ..MessagesView::default() }
     }
 }
 
 /// When a message arrives; messages that a link holds come last.
-fn arrival_key(message: &&WireMessage) -> (u64, u64) {
+fn arrival_key(message: &&MessageRow) -> (u64, u64) {
     match message.state {
-        WireState::InFlight(Some(at_us)) => (at_us, message.id),
+        MessageDelivery::InFlight(Some(at_us)) => (at_us, message.id),
         _ => (u64::MAX, message.id),
     }
 }
@@ -352,18 +365,18 @@ impl MessageFilter {
         MessageFilter { terms, has_routine: !routine.is_empty() }
     }
 
-    fn matches(&self, message: &WireMessage) -> bool {
+    fn matches(&self, message: &MessageRow) -> bool {
         self.terms.iter().all(|(is_required, word)| matches_term(message, word) == *is_required)
     }
 }
 
-fn matches_term(message: &WireMessage, word: &str) -> bool {
+fn matches_term(message: &MessageRow, word: &str) -> bool {
     if word == "error" {
-        return message.error.is_some() || matches!(message.state, WireState::Dropped(..));
+        return message.error.is_some() || matches!(message.state, MessageDelivery::Dropped(..));
     }
-    let end = |end: &WireEnd| match end {
-        WireEnd::Broker(id) => id.to_string() == word,
-        WireEnd::Client(name) => name.to_lowercase().contains(word),
+    let end = |end: &MessageEndpoint| match end {
+        MessageEndpoint::Broker(id) => id.to_string() == word,
+        MessageEndpoint::Client(name) => name.to_lowercase().contains(word),
     };
     if end(&message.from) || end(&message.to) {
         return true;
@@ -377,74 +390,77 @@ mod tests {
     use super::*;
     use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
 
-    fn key(number: u64) -> MessageKey {
-        MessageKey::Peer(BrokerId(1), BrokerId(2), number, MessageRole::Request)
+    fn key(number: u64) -> InFlightMessageKey {
+        InFlightMessageKey::Peer(BrokerId(1), BrokerId(2), number, RpcDirection::Request)
     }
 
-    fn filled(count: u64) -> MessageRing {
-        let mut ring = MessageRing::default();
+    fn ring_with(count: u64) -> MessageCaptureRing {
+        let mut ring = MessageCaptureRing::default();
         for number in 0..count {
             let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
-            let body = PeerBody::Request(PeerRequest::BeginQuorumEpoch(request));
+            let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(request));
             let message = PeerMessage { correlation_id: number, cause: None, body };
-            let (from, to) = (WireEnd::Broker(BrokerId(1)), WireEnd::Broker(BrokerId(2)));
-            ring.record_sent(Instant::from_millis(number), key(number), from, to, MessageBody::Peer(message));
+            let (from, to) = (MessageEndpoint::Broker(BrokerId(1)), MessageEndpoint::Broker(BrokerId(2)));
+            ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedBody::Peer(message));
         }
         ring
     }
 
     #[test]
     fn the_oldest_message_is_evicted_and_its_updates_are_ignored() {
-        let mut ring = filled(CAPACITY as u64 + 3);
+        let mut ring = ring_with(CAPACITY as u64 + 3);
         ring.record_delivered(key(0), Instant::from_millis(9));
-        let view = ring.view(&WireRequest::default(), false);
+        let view = ring.view(&MessagesViewRequest::default(), false);
         assert_eq!((view.messages.len(), view.messages[0].id), (CAPACITY, 3));
         assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
     }
 
     #[test]
     fn a_client_request_outlives_routine_messages() {
-        let mut ring = MessageRing::default();
-        let (client, broker) = (WireEnd::Client("shop".into()), WireEnd::Broker(BrokerId(1)));
+        let mut ring = MessageCaptureRing::default();
+        let (client, broker) = (MessageEndpoint::Client("shop".into()), MessageEndpoint::Broker(BrokerId(1)));
         for number in 0..CAPACITY as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
-            let outline = MessageOutline { api, version: None, correlation_id: number, is_response: false, size: 1 };
-            let key = MessageKey::Client(ConnectionId(1), number, MessageRole::Request);
+            let outline = MessageMetadata { api, version: None, correlation_id: number, is_response: false, size: 1 };
+            let key = InFlightMessageKey::Client(ConnectionId(1), number, RpcDirection::Request);
             ring.record_sent(
                 Instant::from_millis(number),
                 key,
                 client.clone(),
                 broker.clone(),
-                MessageBody::Outline(outline),
+                CapturedBody::Outline(outline),
             );
         }
-        ring.record_delivered(MessageKey::Client(ConnectionId(1), 7, MessageRole::Request), Instant::from_millis(900));
-        let view = ring.view(&WireRequest::default(), false);
+        ring.record_delivered(
+            InFlightMessageKey::Client(ConnectionId(1), 7, RpcDirection::Request),
+            Instant::from_millis(900),
+        );
+        let view = ring.view(&MessagesViewRequest::default(), false);
         let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
         assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
-        assert_eq!(view.messages[0].state, WireState::Delivered(900_000));
-        assert_eq!(ring.find(7).map(|(_, state)| state), Some(WireState::Delivered(900_000)));
+        assert_eq!(view.messages[0].state, MessageDelivery::Delivered(900_000));
+        assert_eq!(ring.find(7).map(|(_, state)| state), Some(MessageDelivery::Delivered(900_000)));
         assert!(ring.find(8).is_none());
     }
 
     #[test]
     fn a_final_state_does_not_change() {
-        let mut ring = filled(1);
+        let mut ring = ring_with(1);
         ring.record_held(key(0));
         ring.record_dropped(key(0), Instant::from_millis(5), "link is cut");
         ring.record_delivered(key(0), Instant::from_millis(6));
         assert_eq!(
-            ring.view(&WireRequest::default(), false).messages[0].state,
-            WireState::Dropped(5_000, "link is cut")
+            ring.view(&MessagesViewRequest::default(), false).messages[0].state,
+            MessageDelivery::Dropped(5_000, "link is cut")
         );
     }
 
     #[test]
     fn all_terms_of_a_filter_have_to_match() {
-        let mut ring = filled(2);
+        let mut ring = ring_with(2);
         ring.record_dropped(key(1), Instant::from_millis(5), "link is cut");
         let shown = |filter: &str| {
-            let request = WireRequest { filter: filter.to_owned(), ..WireRequest::default() };
+            let request = MessagesViewRequest { filter: filter.to_owned(), ..MessagesViewRequest::default() };
             ring.view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
         };
         assert_eq!(shown("beginq 2"), [0, 1]);

@@ -5,13 +5,13 @@
 //!
 //! Not here: the fields of the selected message (`fields`).
 
-use super::{MessageBody, MessageOutline};
+use super::{CapturedBody, MessageMetadata};
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::codec;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::field_tree::{self, FieldTree};
-use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::field_tree::{self, FrameFieldTree};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use kafkarium_protocol::schema::FieldType;
 use std::sync::Arc;
 
@@ -28,20 +28,20 @@ pub(super) struct MessageSummary {
     pub size: u64,
     pub text: Arc<str>,
     pub error: Option<&'static str>,
-    /// A heartbeat, or a fetch without news.
+    /// A heartbeat, or an empty fetch.
     pub is_routine: bool,
 }
 
-pub(super) fn summarize(body: &MessageBody) -> MessageSummary {
+pub(super) fn summarize(body: &CapturedBody) -> MessageSummary {
     match body {
-        MessageBody::Peer(message) => summarize_peer(message),
-        MessageBody::Request(..) | MessageBody::Response(..) => summarize_client(body),
-        MessageBody::Outline(outline) => summarize_outline(outline),
+        CapturedBody::Peer(message) => summarize_peer(message),
+        CapturedBody::Request(..) | CapturedBody::Response(..) => summarize_client(body),
+        CapturedBody::Outline(outline) => summarize_outline(outline),
     }
 }
 
-fn summarize_outline(outline: &MessageOutline) -> MessageSummary {
-    let MessageOutline { api, version, correlation_id, is_response, size } = *outline;
+fn summarize_outline(outline: &MessageMetadata) -> MessageSummary {
+    let MessageMetadata { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
     let text = match (api, is_response) {
         ("Fetch", true) => format!("records {kibibytes} KiB"),
@@ -52,15 +52,15 @@ fn summarize_outline(outline: &MessageOutline) -> MessageSummary {
     MessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
 }
 
-fn summarize_client(body: &MessageBody) -> MessageSummary {
+fn summarize_client(body: &CapturedBody) -> MessageSummary {
     let (header, is_response) = match body {
-        MessageBody::Request(header, _) => (header, false),
-        MessageBody::Response(header, _) => (header, true),
-        MessageBody::Peer(_) | MessageBody::Outline(_) => unreachable!("a client's message"),
+        CapturedBody::Request(header, _) => (header, false),
+        CapturedBody::Response(header, _) => (header, true),
+        CapturedBody::Peer(_) | CapturedBody::Outline(_) => unreachable!("a client's message"),
     };
     let api = header.api.name();
-    let (frame, tree) = frame_and_tree(body, SUMMARY_FIELDS);
-    let found = FrameScan::from_frame(&frame, tree.as_ref());
+    let (frame, tree) = encode_with_fields(body, SUMMARY_FIELDS);
+    let found = FrameSummary::from_frame(&frame, tree.as_ref());
     let error = found.error.filter(|_| is_response);
     let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
     let is_routine = error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
@@ -87,7 +87,7 @@ fn summarize_client(body: &MessageBody) -> MessageSummary {
 
 /// The subject, first error and record bytes in the first fields of a frame.
 #[derive(Default)]
-struct FrameScan {
+struct FrameSummary {
     /// `orders-0 @12`, `billing`.
     subject: Option<String>,
     error: Option<&'static str>,
@@ -95,9 +95,9 @@ struct FrameScan {
     records: usize,
 }
 
-impl FrameScan {
-    fn from_frame(frame: &[u8], tree: Option<&FieldTree>) -> FrameScan {
-        let mut found = FrameScan::default();
+impl FrameSummary {
+    fn from_frame(frame: &[u8], tree: Option<&FrameFieldTree>) -> FrameSummary {
+        let mut found = FrameSummary::default();
         let (mut topic, mut partition, mut offset, mut group) = (None, None, None, None);
         for node in tree.iter().flat_map(|tree| &tree.nodes) {
             let text = || node.format_value(frame);
@@ -128,41 +128,41 @@ impl FrameScan {
 }
 
 /// A client's message as it is encoded, without its length and with secrets hidden, and its fields.
-pub(super) fn frame_and_tree(body: &MessageBody, max_fields: usize) -> (Vec<u8>, Option<FieldTree>) {
+pub(super) fn encode_with_fields(body: &CapturedBody, max_fields: usize) -> (Vec<u8>, Option<FrameFieldTree>) {
     let bytes = match body {
-        MessageBody::Peer(_) | MessageBody::Outline(_) => None,
-        MessageBody::Request(header, request) => {
+        CapturedBody::Peer(_) | CapturedBody::Outline(_) => None,
+        CapturedBody::Request(header, request) => {
             codec::encode_request(header, secrets::redact_request(request).as_ref().unwrap_or(request)).ok()
         }
-        MessageBody::Response(header, response) => {
+        CapturedBody::Response(header, response) => {
             codec::encode_response(header, secrets::redact_response(response).as_ref().unwrap_or(response)).ok()
         }
     };
     let Some(bytes) = bytes.map(|frame| frame.to_bytes()) else { return (Vec::new(), None) };
     let frame = bytes.get(4..).unwrap_or_default().to_vec();
     let tree = match body {
-        MessageBody::Response(header, _) => field_tree::from_response(header.api, header.version, &frame, max_fields),
+        CapturedBody::Response(header, _) => field_tree::from_response(header.api, header.version, &frame, max_fields),
         _ => field_tree::from_request(&frame, max_fields),
     };
     (frame, tree.ok())
 }
 
 /// The API of a message between brokers.
-pub(super) fn api_of_peer(message: &PeerMessage) -> &'static str {
+pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
     match &message.body {
-        PeerBody::Request(request) => request.api_name(),
-        PeerBody::Response(response) => response.api_name(),
+        PeerMessageBody::Request(request) => request.api_name(),
+        PeerMessageBody::Response(response) => response.api_name(),
     }
 }
 
 fn summarize_peer(message: &PeerMessage) -> MessageSummary {
-    let (api, is_response) = (api_of_peer(message), matches!(message.body, PeerBody::Response(_)));
+    let (api, is_response) = (peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
     let (summary, error, is_routine) = match &message.body {
-        PeerBody::Request(request) => {
+        PeerMessageBody::Request(request) => {
             let (summary, is_routine) = describe_request(request, api);
             (summary, None, is_routine)
         }
-        PeerBody::Response(response) => describe_response(response, api),
+        PeerMessageBody::Response(response) => describe_response(response, api),
     };
     let summary = error.map_or(summary, |error| format!("{api} {error}"));
     MessageSummary {

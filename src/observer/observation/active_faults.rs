@@ -4,10 +4,10 @@
 //!
 //! Not here: which brokers are down and which disks are slow (the hosts know).
 
-use super::{DisplayedFault, LinkReport};
-use crate::view::{ActiveFault, FaultChip, FaultKind};
-use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, Links};
-use kafkarium_command::values::{LinkSpec, duration_argument, format_link_end};
+use super::{DisplayedFault, NetworkLinkReport};
+use crate::view::{ActiveFault, FaultBadge, FaultKind};
+use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaultTable, LinkFaults};
+use kafkarium_command::values::{LinkSelector, format_duration_arg, format_link_end};
 use kafkarium_engine::time::format_signed_duration;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,12 +62,12 @@ impl FaultDescription {
 }
 
 /// The faults for the console, the newest first. `since` returns the start of a fault by its text, in milliseconds of cluster time.
-pub fn to_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&str) -> u64) -> Vec<DisplayedFault> {
+pub fn to_displayed_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&str) -> u64) -> Vec<DisplayedFault> {
     let mut faults: Vec<DisplayedFault> = found
         .into_iter()
         .map(|FaultDescription { kind, text, undo, chips, links }| {
             let since_ms = since(&text);
-            let chip = |(id, text)| (id, FaultChip { kind, text });
+            let chip = |(id, text)| (id, FaultBadge { kind, text });
             DisplayedFault {
                 active: ActiveFault { kind, text, since_ms, undo, links },
                 chips: chips.into_iter().map(chip).collect(),
@@ -79,17 +79,17 @@ pub fn to_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&str) -> u6
 }
 
 /// The faults of links, and the messages that will be dropped.
-pub fn link_faults(links: &Links) -> Vec<FaultDescription> {
+pub fn link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
     let mut found = Vec::new();
     let mut listed = BTreeSet::new();
-    for ((from, to), faults) in links.faulty() {
+    for ((from, to), faults) in links.faulty_links() {
         let both = links.faults((to, from)) == faults;
         // The clients come last in the text.
         let (from, to) = if both && from == CLIENTS { (to, from) } else { (from, to) };
         if both && !listed.insert((from.min(to), from.max(to))) {
             continue;
         }
-        let spec = LinkSpec { from: vec![from], to: vec![to], one_way: !both };
+        let spec = LinkSelector { from: vec![from], to: vec![to], one_way: !both };
         let arrow = if both { "⇄" } else { "→" };
         for (kind, label) in fault_labels(faults, links.held_count((from, to))) {
             let text = format!("link {} {arrow} {} {label}", format_link_end(from), format_link_end(to));
@@ -98,15 +98,16 @@ pub fn link_faults(links: &Links) -> Vec<FaultDescription> {
                 FaultKind::Cut => format!("cut {other}"),
                 _ => label.clone(),
             };
-            let mut fault = FaultDescription::new(kind, text, &format!("link heal {spec}")).with_links(spec.directed());
+            let mut fault =
+                FaultDescription::new(kind, text, &format!("link heal {spec}")).with_links(spec.directed_links());
             for (end, other) in [(from, to), (to, from)] {
                 fault = if end == CLIENTS { fault } else { fault.with_chip(end, &of(other)) };
             }
             found.push(fault);
         }
     }
-    for drops in links.drops() {
-        let half = if drops.of_responses { "response" } else { "request" };
+    for drops in links.drop_rules() {
+        let half = if drops.drops_responses { "response" } else { "request" };
         let which = if drops.remaining == 1 { half.to_owned() } else { format!("{} {half}s", drops.remaining) };
         let at = drops.sender.map(|id| format!(" at {id}")).unwrap_or_default();
         let text = format!("next {which} of {}{at} dropped", drops.api);
@@ -116,9 +117,9 @@ pub fn link_faults(links: &Links) -> Vec<FaultDescription> {
 }
 
 /// The faults and the traffic of every link that has a fault or is counted.
-pub fn link_reports(links: &Links, passed: &BTreeMap<Link, (u64, u64)>) -> Vec<LinkReport> {
-    let known: BTreeSet<Link> = links.faulty().map(|(link, _)| link).chain(passed.keys().copied()).collect();
-    let report = |link: Link| LinkReport {
+pub fn link_reports(links: &LinkFaultTable, passed: &BTreeMap<Link, (u64, u64)>) -> Vec<NetworkLinkReport> {
+    let known: BTreeSet<Link> = links.faulty_links().map(|(link, _)| link).chain(passed.keys().copied()).collect();
+    let report = |link: Link| NetworkLinkReport {
         link,
         faults: links.faults(link),
         held: links.held_count(link),
@@ -134,7 +135,7 @@ fn fault_labels(faults: LinkFaults, held: usize) -> Vec<(FaultKind, String)> {
         labels.push((FaultKind::Cut, "cut".to_owned()));
     }
     if !faults.delay.is_zero() || !faults.jitter.is_zero() {
-        labels.push((FaultKind::Slow, format!("+{}", duration_argument(faults.delay))));
+        labels.push((FaultKind::Slow, format!("+{}", format_duration_arg(faults.delay))));
     }
     if let Some(rate) = faults.bytes_per_s {
         labels.push((FaultKind::Slow, format!("{}/s", bytesize::ByteSize::b(rate).display().si())));

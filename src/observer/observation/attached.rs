@@ -54,7 +54,7 @@ impl Observer {
 
     /// Adds a controller that is not a broker: it is only part of the quorum.
     pub fn add_controller(&mut self, id: BrokerId) {
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         self.brokers.entry(id).or_insert_with(|| ObservedBroker::new(id, 0, at_ms)).is_controller_only = true;
         self.refresh_liveness();
     }
@@ -95,7 +95,7 @@ impl Observer {
     }
 
     /// How many brokers are running and unfenced.
-    pub(super) fn serving_brokers(&self) -> usize {
+    pub(super) fn serving_broker_count(&self) -> usize {
         let serves = |broker: &&ObservedBroker| broker.state == BrokerState::Running && !broker.is_controller_only;
         self.brokers.values().filter(serves).count()
     }
@@ -111,7 +111,7 @@ impl Observer {
         let named = [
             request.selected.as_ref(),
             request.partition.as_ref(),
-            request.partition_detail.as_ref().map(|xray| &xray.partition),
+            request.partition_detail.as_ref().map(|detail_partition| &detail_partition.partition),
         ];
         let find = |name: &PartitionName| self.partitions.by_name(&name.topic, name.partition).map(|found| found.id);
         let detail =
@@ -120,7 +120,7 @@ impl Observer {
         let own = || self.partitions.iter().filter(|partition| !partition.name.is_internal());
         let is_small = own().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
         let small = own().take(if is_small { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
-        let window = self.partitions.window(request.first_row, request.row_count);
+        let window = self.partitions.ids_in_window(request.first_row, request.row_count);
         let worst = self.partitions.unhealthy().take(ATTENTION_MAX);
         let named = named.into_iter().flatten().filter_map(find);
         let mut ids: Vec<PartitionId> = small.chain(window).chain(worst).chain(named).chain(read).collect();
@@ -164,8 +164,8 @@ impl Observer {
     pub(super) fn event_time_range(&self, event: &ClusterEvent) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
         let second = |at_ms: u64| {
-            let ago = i64::try_from(self.moment.at_ms.saturating_sub(at_ms)).unwrap_or(0);
-            (self.moment.wall_ms - ago).div_euclid(1_000) + i64::from(self.setup.utc_offset_s)
+            let ago = i64::try_from(self.time.at_ms.saturating_sub(at_ms)).unwrap_or(0);
+            (self.time.wall_ms - ago).div_euclid(1_000) + i64::from(self.setup.utc_offset_s)
         };
         format!(" ({})", format_time_range(second(since_ms), second(event.at_ms)))
     }
@@ -173,7 +173,7 @@ impl Observer {
 
 /// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates. An attached cluster reports the coordinator, but
 /// not always its partition: services hide that topic.
-pub fn pseudo_partition_of(broker: BrokerId) -> i32 {
+pub fn pseudo_partition(broker: BrokerId) -> i32 {
     -1 - broker.0
 }
 

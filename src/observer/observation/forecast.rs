@@ -7,11 +7,11 @@
 
 use super::Observer;
 use super::coordinators::format_member_count;
-use super::partition::{Liveness, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, FaultKind, PredictedEffect, Severity};
+use super::partition::{BrokerUpState, ObservedPartition, liveness_of};
+use crate::view::{BrokerState, EffectSeverity, FaultKind, PredictedEffect};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
-use kafkarium_command::values::{LinkSpec, PartitionArg, duration_argument, join_ids};
+use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::values::{LinkSelector, PartitionArg, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, CredentialCommand, DiskCommand, ElectCommand,
     GroupCommand, LinkCommand, ReassignCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
@@ -41,7 +41,7 @@ pub(super) struct OutageImpact {
     pub(super) unreported: usize,
 }
 
-fn predict(severity: Severity, text: impl Into<String>) -> Option<PredictedEffect> {
+fn predicted_effect(severity: EffectSeverity, text: impl Into<String>) -> Option<PredictedEffect> {
     Some(PredictedEffect { severity, text: text.into() })
 }
 
@@ -50,24 +50,24 @@ fn predict_rejection(reason: &str) -> Option<PredictedEffect> {
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    predict(Severity::Refused, format!("{text}."))
+    predicted_effect(EffectSeverity::Refused, format!("{text}."))
 }
 
-fn count_partitions(count: usize) -> String {
+fn format_partition_count(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
-fn moves_are(count: usize) -> String {
+fn format_move_count(count: usize) -> String {
     if count == 1 { "1 move is".to_owned() } else { format!("{count} moves are") }
 }
 
-fn count_replicas(count: usize) -> String {
+fn format_replica_count(count: usize) -> String {
     format!("{count} replica{}", if count == 1 { "" } else { "s" })
 }
 
 /// `orders-0`, or `orders-0 and 3 more`.
-fn format_names(format_names: &[String]) -> String {
-    match format_names {
+fn format_names(names: &[String]) -> String {
+    match names {
         [] => String::new(),
         [only] => only.clone(),
         [first, others @ ..] => format!("{first} and {} more", others.len()),
@@ -108,16 +108,20 @@ impl Observer {
             Command::Disk(DiskCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
             Command::Disk(DiskCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
             Command::User(UserCommand::Scram(CredentialCommand::Remove { .. })) => {
-                predict(Severity::Severe, "The user cannot log in any more. Open connections stay.")
+                predicted_effect(EffectSeverity::Severe, "The user cannot log in any more. Open connections stay.")
             }
             Command::User(UserCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_access(command),
             Command::Heal => match self.faults.len() {
-                0 => predict(Severity::Harmless, "There is nothing to heal."),
-                1 => predict(Severity::Harmless, format!("Ends one fault: {}.", self.faults[0].active.text)),
-                faults => {
-                    predict(Severity::Harmless, format!("Ends {faults} faults, and starts brokers that are down."))
-                }
+                0 => predicted_effect(EffectSeverity::Harmless, "There is nothing to heal."),
+                1 => predicted_effect(
+                    EffectSeverity::Harmless,
+                    format!("Ends one fault: {}.", self.faults[0].active.text),
+                ),
+                faults => predicted_effect(
+                    EffectSeverity::Harmless,
+                    format!("Ends {faults} faults, and starts brokers that are down."),
+                ),
             },
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_moves(command),
             Command::Topic(topic) => self.predict_topic(topic),
@@ -127,23 +131,27 @@ impl Observer {
                 self.predict_reassignment(partitions, to)
             }
             Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.totals().moving {
-                0 => predict(Severity::Harmless, "No reassignment is in progress."),
-                moving => predict(Severity::Harmless, format!("{} under way.", moves_are(moving as usize))),
+                0 => predicted_effect(EffectSeverity::Harmless, "No reassignment is in progress."),
+                moving => predicted_effect(
+                    EffectSeverity::Harmless,
+                    format!("{} under way.", format_move_count(moving as usize)),
+                ),
             },
             moving if moving.reassign_options().is_some() => self.predict_moves(moving),
             expiring if expiring.may_expire_records() => {
-                predict(Severity::Severe, "Records beyond the new limit are then deleted for good.")
+                predicted_effect(EffectSeverity::Severe, "Records beyond the new limit are then deleted for good.")
             }
             Command::Group(group) => self.predict_group(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => self.predict_abort(id),
             Command::Acl(AclCommand::Add(change)) if change.deny => {
-                predict(Severity::Notice, "Clients that do this are refused from then on.")
+                predicted_effect(EffectSeverity::Notice, "Clients that do this are refused from then on.")
             }
-            Command::Acl(AclCommand::Remove(change)) if change.deny => {
-                predict(Severity::Notice, "What this ACL denied is allowed again where another one allows it.")
-            }
+            Command::Acl(AclCommand::Remove(change)) if change.deny => predicted_effect(
+                EffectSeverity::Notice,
+                "What this ACL denied is allowed again where another one allows it.",
+            ),
             Command::Acl(AclCommand::Remove(_)) => {
-                predict(Severity::Severe, "Clients that need this ACL are refused from then on.")
+                predicted_effect(EffectSeverity::Severe, "Clients that need this ACL are refused from then on.")
             }
             _ => None,
         }
@@ -151,20 +159,21 @@ impl Observer {
 
     fn predict_access(&self, command: &Command) -> Option<PredictedEffect> {
         if !self.setup.can.secure {
-            return predict(Severity::Refused, "The cluster is not secured. Start it with --secure.");
+            return predicted_effect(EffectSeverity::Refused, "The cluster is not secured. Start it with --secure.");
         }
         match command {
             Command::Cert(CertCommand::Expire { who: selector }) => match self.resolve_brokers(selector) {
-                Ok(ids) => predict(
-                    Severity::Notice,
+                Ok(ids) => predicted_effect(
+                    EffectSeverity::Notice,
                     format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
                 ),
                 Err(reason) => predict_rejection(&reason),
             },
-            Command::User(UserCommand::Lock { name } | UserCommand::Password { name }) => {
-                predict(Severity::Notice, format!("New logins of {name} fail. Open connections continue."))
-            }
-            _ => predict(Severity::Harmless, "New connections succeed."),
+            Command::User(UserCommand::Lock { name } | UserCommand::Password { name }) => predicted_effect(
+                EffectSeverity::Notice,
+                format!("New logins of {name} fail. Open connections continue."),
+            ),
+            _ => predicted_effect(EffectSeverity::Harmless, "New connections succeed."),
         }
     }
 
@@ -175,35 +184,40 @@ impl Observer {
             GroupCommand::List | GroupCommand::Describe { .. } => return None,
         };
         if !command.is_mutating() {
-            return predict(Severity::Harmless, "Shows what would change; --execute does it.");
+            return predicted_effect(EffectSeverity::Harmless, "Shows what would change; --execute does it.");
         }
         let known = self.coordinated.group(&self.liveness, name);
         if let Some(group) = known.filter(|group| group.members > 0) {
-            return predict(
-                Severity::Refused,
+            return predicted_effect(
+                EffectSeverity::Refused,
                 format!("{name} has {}: stop them first.", format_member_count(group.members)),
             );
         }
         let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
         match (topic, known) {
-            (None, None) => predict(Severity::Refused, format!("There is no group {name}.")),
+            (None, None) => predicted_effect(EffectSeverity::Refused, format!("There is no group {name}.")),
             (None, Some(group)) => match group.committed.values().sum() {
                 // Offsets of topics without the right to describe them are not returned.
-                0 if self.is_attached => predict(Severity::Severe, format!("This removes the group {name}.")),
-                all => predict(
-                    Severity::Severe,
-                    format!("This removes what {name} has committed for {}.", count_partitions(all)),
+                0 if self.is_attached => {
+                    predicted_effect(EffectSeverity::Severe, format!("This removes the group {name}."))
+                }
+                all => predicted_effect(
+                    EffectSeverity::Severe,
+                    format!("This removes what {name} has committed for {}.", format_partition_count(all)),
                 ),
             },
             (Some(topic), _) if self.image.topic_by_name(topic).is_none() => {
-                predict(Severity::Refused, format!("There is no topic {topic}."))
+                predicted_effect(EffectSeverity::Refused, format!("There is no topic {topic}."))
             }
             (Some(topic), _) if committed(topic) == 0 => {
-                predict(Severity::Harmless, format!("{name} has committed nothing for {topic} yet."))
+                predicted_effect(EffectSeverity::Harmless, format!("{name} has committed nothing for {topic} yet."))
             }
             (Some(topic), _) => {
-                let all = count_partitions(committed(topic));
-                predict(Severity::Severe, format!("What {name} has committed for {all} of {topic} is overwritten."))
+                let all = format_partition_count(committed(topic));
+                predicted_effect(
+                    EffectSeverity::Severe,
+                    format!("What {name} has committed for {all} of {topic} is overwritten."),
+                )
             }
         }
     }
@@ -212,17 +226,22 @@ impl Observer {
         match self.coordinated.transaction(&self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
-            None => predict(Severity::Refused, format!("There is no transactional id {id}.")),
-            Some(known) if !known.is_open => predict(Severity::Refused, format!("No transaction of {id} is open.")),
+            None => predicted_effect(EffectSeverity::Refused, format!("There is no transactional id {id}.")),
+            Some(known) if !known.is_open => {
+                predicted_effect(EffectSeverity::Refused, format!("No transaction of {id} is open."))
+            }
             Some(known) => {
-                let all = count_partitions(known.partitions);
-                predict(Severity::Severe, format!("Readers skip what {id} wrote to {all}, and its producer is fenced."))
+                let all = format_partition_count(known.partitions);
+                predicted_effect(
+                    EffectSeverity::Severe,
+                    format!("Readers skip what {id} wrote to {all}, and its producer is fenced."),
+                )
             }
         }
     }
 
     fn is_up(&self, broker: BrokerId) -> bool {
-        matches!(liveness_of(&self.liveness, broker), Liveness::Up { .. })
+        matches!(liveness_of(&self.liveness, broker), BrokerUpState::Up { .. })
     }
 
     /// The effects if these brokers were lost.
@@ -237,7 +256,7 @@ impl Observer {
             let Some(leader) = partition.leader(&self.liveness) else { continue };
             let in_sync = state.isr.iter().filter(stays).count();
             if down.contains(&leader) {
-                match (partition.report_of(leader), partition.high_watermark) {
+                match (partition.replica_report(leader), partition.high_watermark) {
                     (Some(replica), Some(watermark)) => {
                         impact.at_risk += u64::try_from(replica.log_end - watermark).unwrap_or(0);
                     }
@@ -262,7 +281,7 @@ impl Observer {
     }
 
     /// How many voters would be up and reach one another, how many there are, and how many are needed.
-    pub(super) fn voters_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
+    pub(super) fn count_voters_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
         let voters = self.voters();
         let up: Vec<BrokerId> =
             voters.iter().copied().filter(|voter| !down.contains(voter) && self.is_up(*voter)).collect();
@@ -282,25 +301,25 @@ impl Observer {
             .find(|broker| broker.state.is_dead() || (already == "suspended" && broker.state == BrokerState::Suspended))
         {
             let already = if broker.state.is_dead() { "dead" } else { already };
-            return predict(Severity::Refused, format!("Broker {} is {already} already.", broker.id));
+            return predicted_effect(EffectSeverity::Refused, format!("Broker {} is {already} already.", broker.id));
         }
         let impact = self.outage_impact(&down);
-        let (up, voters, needed) = self.voters_without(&down);
-        let had_quorum = self.voters_without(&[]).0 >= needed;
+        let (up, voters, needed) = self.count_voters_without(&down);
+        let had_quorum = self.count_voters_without(&[]).0 >= needed;
         let mut sentences = Vec::new();
-        let mut severity = Severity::Notice;
+        let mut severity = EffectSeverity::Notice;
         if had_quorum && up < needed && voters > 0 {
-            severity = Severity::Severe;
+            severity = EffectSeverity::Severe;
             // The command is shown beside it: a narrow terminal has no room to repeat it.
             sentences.push(format!("Leaves {up} of {voters} voters: no controller until one returns."));
         }
         if !impact.leaderless.is_empty() {
-            severity = Severity::Severe;
+            severity = EffectSeverity::Severe;
             let have = if impact.leaderless.len() == 1 { "has" } else { "have" };
             sentences.push(format!("{} then {have} no leader.", format_names(&impact.leaderless)));
         }
         if !impact.below_min_isr.is_empty() {
-            severity = Severity::Severe;
+            severity = EffectSeverity::Severe;
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
             sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
         }
@@ -308,7 +327,7 @@ impl Observer {
             let get = if impact.moved == 1 { "gets a new leader" } else { "get new leaders" };
             let controller = self.controller.is_some_and(|controller| down.contains(&controller));
             let and = if controller && up >= needed { "; the controller moves too" } else { "" };
-            sentences.push(format!("{} {get}{and}.", count_partitions(impact.moved)));
+            sentences.push(format!("{} {get}{and}.", format_partition_count(impact.moved)));
         } else if sentences.is_empty() && self.controller.is_some_and(|controller| down.contains(&controller)) {
             sentences.push("The controller moves to another voter.".to_owned());
         }
@@ -316,14 +335,14 @@ impl Observer {
             let are = if impact.fewer_in_sync == 1 { "is" } else { "are" };
             sentences.push(format!(
                 "It leads nothing; {} {are} then under-replicated.",
-                count_partitions(impact.fewer_in_sync)
+                format_partition_count(impact.fewer_in_sync)
             ));
         }
         if sentences.is_empty() {
-            return predict(Severity::Harmless, "No partition needs it.");
+            return predicted_effect(EffectSeverity::Harmless, "No partition needs it.");
         }
         sentences.truncate(2);
-        predict(severity, sentences.join(" "))
+        predicted_effect(severity, sentences.join(" "))
     }
 
     fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
@@ -337,13 +356,19 @@ impl Observer {
             worst.flat_map(|impact| [impact.leaderless, impact.below_min_isr].concat()).collect::<BTreeSet<_>>();
         if !stuck.is_empty() {
             let stuck: Vec<String> = stuck.into_iter().collect();
-            return predict(Severity::Severe, format!("{} cannot be written until it is back.", format_names(&stuck)));
+            return predicted_effect(
+                EffectSeverity::Severe,
+                format!("{} cannot be written until it is back.", format_names(&stuck)),
+            );
         }
         match up.len() {
             0 if self.predict_failed_start(&brokers).is_some() => self.predict_failed_start(&brokers),
-            0 => predict(Severity::Harmless, format!("Starts {}.", join_ids(&brokers))),
-            1 => predict(Severity::Notice, "Its leaders move first, and it catches up when it is back."),
-            count => predict(Severity::Notice, format!("{count} brokers go down one after the other and come back.")),
+            0 => predicted_effect(EffectSeverity::Harmless, format!("Starts {}.", join_ids(&brokers))),
+            1 => predicted_effect(EffectSeverity::Notice, "Its leaders move first, and it catches up when it is back."),
+            count => predicted_effect(
+                EffectSeverity::Notice,
+                format!("{count} brokers go down one after the other and come back."),
+            ),
         }
     }
 
@@ -352,16 +377,19 @@ impl Observer {
             Ok(down) => down,
             Err(reason) => return predict_rejection(&reason),
         };
-        let (intact, voters, needed) = self.voters_without(&down);
+        let (intact, voters, needed) = self.count_voters_without(&down);
         if intact < needed && self.voters().iter().any(|voter| down.contains(voter)) {
             let reason = format!("{intact} of {voters} voters would be intact and {needed} are needed");
             return predict_rejection(&reason);
         }
         let only = self.sole_replica_partitions(&down);
         match only.as_slice() {
-            [] => predict(Severity::Notice, "Every record it has is on another broker; it fetches all of them again."),
-            only => predict(
-                Severity::Severe,
+            [] => predicted_effect(
+                EffectSeverity::Notice,
+                "Every record it has is on another broker; it fetches all of them again.",
+            ),
+            only => predicted_effect(
+                EffectSeverity::Severe,
                 format!("It has the last complete replica of {}: records are lost.", format_names(only)),
             ),
         }
@@ -389,7 +417,7 @@ impl Observer {
             return predict_rejection("no broker is down");
         }
         if let Some(up) = brokers.iter().find(|id| self.brokers.get(id).is_some_and(|b| !b.host_state.is_dead())) {
-            return predict(Severity::Refused, format!("Broker {up} is up already."));
+            return predicted_effect(EffectSeverity::Refused, format!("Broker {up} is up already."));
         }
         if let Some(failure) = self.predict_failed_start(&brokers) {
             return Some(failure);
@@ -399,10 +427,14 @@ impl Observer {
             (copies + share.lagging as usize, records + share.lagging_records)
         });
         match copies {
-            0 => predict(Severity::Harmless, "Its replicas are complete: it is in sync as soon as it is up."),
-            copies => {
-                predict(Severity::Harmless, format!("It fetches {records} records in {}.", count_partitions(copies)))
-            }
+            0 => predicted_effect(
+                EffectSeverity::Harmless,
+                "Its replicas are complete: it is in sync as soon as it is up.",
+            ),
+            copies => predicted_effect(
+                EffectSeverity::Harmless,
+                format!("It fetches {records} records in {}.", format_partition_count(copies)),
+            ),
         }
     }
 
@@ -413,7 +445,10 @@ impl Observer {
             chips.iter().any(|chip| chip.kind == FaultKind::Disk)
         };
         let id = brokers.iter().find(is_broken)?;
-        predict(Severity::Notice, format!("It ends again at once: its disk takes nothing. First disk heal {id}, or H."))
+        predicted_effect(
+            EffectSeverity::Notice,
+            format!("It ends again at once: its disk takes nothing. First disk heal {id}, or H."),
+        )
     }
 
     fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
@@ -423,7 +458,7 @@ impl Observer {
         };
         let is_running = |id: &&BrokerId| self.brokers.get(id).is_some_and(|b| b.host_state != BrokerState::Suspended);
         match brokers.iter().find(is_running) {
-            Some(running) => predict(Severity::Refused, format!("Broker {running} is not suspended.")),
+            Some(running) => predicted_effect(EffectSeverity::Refused, format!("Broker {running} is not suspended.")),
             None => None,
         }
     }
@@ -434,13 +469,14 @@ impl Observer {
             Err(reason) => return predict_rejection(&reason),
         };
         if let Some(voter) = self.voters().into_iter().find(|voter| down.contains(voter)) {
-            return predict(Severity::Refused, format!("Broker {voter} votes in the metadata quorum."));
+            return predicted_effect(EffectSeverity::Refused, format!("Broker {voter} votes in the metadata quorum."));
         }
         match down.iter().map(|broker| self.partitions.broker_load(*broker).replicas as usize).sum() {
-            0 => predict(Severity::Notice, "It holds nothing; its id is free again."),
-            copies => {
-                predict(Severity::Refused, format!("It holds {}: `reassign start` moves them.", count_replicas(copies)))
-            }
+            0 => predicted_effect(EffectSeverity::Notice, "It holds nothing; its id is free again."),
+            copies => predicted_effect(
+                EffectSeverity::Refused,
+                format!("It holds {}: `reassign start` moves them.", format_replica_count(copies)),
+            ),
         }
     }
 
@@ -448,10 +484,10 @@ impl Observer {
     fn predict_controller_isolation(&self, is_cut: impl Fn(BrokerId, BrokerId) -> bool) -> Option<PredictedEffect> {
         let controller = self.controller?;
         let is_left = |voter: &&BrokerId| {
-            let is_parted = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
-            **voter == controller || (self.is_up(**voter) && !is_parted)
+            let is_separated = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
+            **voter == controller || (self.is_up(**voter) && !is_separated)
         };
-        let (others, _, needed) = self.voters_without(&[controller]);
+        let (others, _, needed) = self.count_voters_without(&[controller]);
         if others < needed || self.voters().iter().filter(is_left).count() >= needed {
             return None;
         }
@@ -459,14 +495,14 @@ impl Observer {
         let text = format!(
             "Controller {controller} reaches no majority then: another is elected and fences it after {after}; what it leads moves."
         );
-        predict(Severity::Notice, text)
+        predicted_effect(EffectSeverity::Notice, text)
     }
 
-    fn predict_link_cut(&self, link: &LinkSpec) -> Option<PredictedEffect> {
-        let links: BTreeSet<(BrokerId, BrokerId)> = link.directed().into_iter().collect();
+    fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedEffect> {
+        let links: BTreeSet<(BrokerId, BrokerId)> = link.directed_links().into_iter().collect();
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
         if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
-            return predict(Severity::Refused, format!("There is no broker {unknown}."));
+            return predicted_effect(EffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         // A fetch needs both directions, for the request and the response.
         let is_cut = |a: BrokerId, b: BrokerId| links.contains(&(a, b)) || links.contains(&(b, a));
@@ -498,7 +534,7 @@ impl Observer {
             sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
         } else if impact.fewer_in_sync > 0 {
             let after = milliseconds(cluster.replica_lag_time_max_ms);
-            let over = count_partitions(impact.fewer_in_sync);
+            let over = format_partition_count(impact.fewer_in_sync);
             sentences.push(format!("{over} replicate over it: followers leave the ISR after {after}."));
         }
         let unreachable: BTreeSet<BrokerId> = links
@@ -514,15 +550,15 @@ impl Observer {
             let over = if led == 0 {
                 "no partition is led there".to_owned()
             } else {
-                format!("{} led there", count_partitions(led))
+                format!("{} led there", format_partition_count(led))
             };
             sentences.push(format!("Clients wait in silence until their own timeouts: {over}, no leader moves."));
         }
-        let severity = if impact.below_min_isr.is_empty() { Severity::Notice } else { Severity::Severe };
+        let severity = if impact.below_min_isr.is_empty() { EffectSeverity::Notice } else { EffectSeverity::Severe };
         if sentences.is_empty() {
-            return predict(Severity::Harmless, "Nothing replicates over it now.");
+            return predicted_effect(EffectSeverity::Harmless, "Nothing replicates over it now.");
         }
-        predict(severity, sentences.join(" "))
+        predicted_effect(severity, sentences.join(" "))
     }
 
     fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedEffect> {
@@ -532,13 +568,13 @@ impl Observer {
         };
         let waits = |partition: &&ObservedPartition| partition.state.isr.iter().any(|broker| slow.contains(broker));
         match self.partitions.iter().filter(waits).count() {
-            0 => predict(Severity::Harmless, "No partition waits for it."),
+            0 => predicted_effect(EffectSeverity::Harmless, "No partition waits for it."),
             count => {
                 let wait = if count == 1 { "waits" } else { "wait" };
-                let by = duration_argument(by);
-                predict(
-                    Severity::Notice,
-                    format!("Acknowledgements with acks=all of {} {wait} {by} longer.", count_partitions(count)),
+                let by = format_duration_arg(by);
+                predicted_effect(
+                    EffectSeverity::Notice,
+                    format!("Acknowledgements with acks=all of {} {wait} {by} longer.", format_partition_count(count)),
                 )
             }
         }
@@ -546,17 +582,17 @@ impl Observer {
 
     fn predict_topic(&self, command: &TopicCommand) -> Option<PredictedEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
-        let missing = |name: &str| predict(Severity::Refused, format!("There is no topic {name}."));
+        let missing = |name: &str| predicted_effect(EffectSeverity::Refused, format!("There is no topic {name}."));
         match command {
             TopicCommand::Create { name, .. } if find(name).is_some() => {
-                predict(Severity::Refused, format!("There is a topic {name} already."))
+                predicted_effect(EffectSeverity::Refused, format!("There is a topic {name} already."))
             }
             TopicCommand::Create { replicas: Some(replicas), .. } => {
                 // Brokers that are down count: they create their replicas when they are back.
                 let (known, requested) = (self.brokers.len(), usize::try_from(*replicas).unwrap_or(0));
                 (requested > known).then(|| {
-                    predict(
-                        Severity::Refused,
+                    predicted_effect(
+                        EffectSeverity::Refused,
                         format!("{requested} replicas need {requested} brokers and there are {known}."),
                     )
                 })?
@@ -566,33 +602,35 @@ impl Observer {
                 let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
                 let size = known.map(log_size).sum::<Option<u64>>();
                 let records = size.map_or("all their records".to_owned(), |size| format!("{} of records", bytes(size)));
-                predict(
-                    Severity::Severe,
-                    format!("This removes {} and {records}.", count_partitions(topic.partitions.len())),
+                predicted_effect(
+                    EffectSeverity::Severe,
+                    format!("This removes {} and {records}.", format_partition_count(topic.partitions.len())),
                 )
             }
             TopicCommand::Alter { name, partitions: Some(requested), .. } => {
                 let Some(topic) = find(name) else { return missing(name) };
                 let have = topic.partitions.len();
                 if usize::try_from(*requested).unwrap_or(0) <= have {
-                    return predict(
-                        Severity::Refused,
+                    return predicted_effect(
+                        EffectSeverity::Refused,
                         format!("{name} has {have} partitions, and they can only grow."),
                     );
                 }
-                predict(
-                    Severity::Notice,
+                predicted_effect(
+                    EffectSeverity::Notice,
                     "Keys go to other partitions from then on; their order holds only within one.",
                 )
             }
             TopicCommand::DeleteRecords { partition, before } => {
                 let Some(known) = self.find_partition(partition) else {
-                    return predict(Severity::Refused, format!("There is no partition {partition}."));
+                    return predicted_effect(EffectSeverity::Refused, format!("There is no partition {partition}."));
                 };
-                let replica = known.report_of(known.leader(&self.liveness)?)?;
+                let replica = known.replica_report(known.leader(&self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
                 let down = until.min(replica.log_end) - replica.log_start;
-                (down > 0).then(|| predict(Severity::Severe, format!("This removes {down} records of {partition}.")))?
+                (down > 0).then(|| {
+                    predicted_effect(EffectSeverity::Severe, format!("This removes {down} records of {partition}."))
+                })?
             }
             _ => None,
         }
@@ -602,7 +640,7 @@ impl Observer {
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.find_partition(name) else {
-                return predict(Severity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
             };
             if partition.leader(&self.liveness).is_some() {
                 continue;
@@ -612,28 +650,36 @@ impl Observer {
             let is_up = state.replicas.iter().any(|broker| self.is_up(*broker));
             let last_known = state.last_known_elr.first().filter(|_| state.isr.is_empty() && state.elr.is_empty());
             let mut candidates = last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
-            let best = candidates.find_map(|broker| partition.report_of(*broker));
+            let best = candidates.find_map(|broker| partition.replica_report(*broker));
             let (Some(best), Some(watermark)) = (best, partition.high_watermark) else {
                 return match is_up {
-                    true => predict(Severity::Severe, format!("How many records of {name} are lost is not known.")),
-                    false => predict(Severity::Refused, format!("No replica of {name} is up.")),
+                    true => predicted_effect(
+                        EffectSeverity::Severe,
+                        format!("How many records of {name} are lost is not known."),
+                    ),
+                    false => predicted_effect(EffectSeverity::Refused, format!("No replica of {name} is up.")),
                 };
             };
             let records = (watermark - best.log_end).max(0);
             lost.push((name, best.broker, records));
         }
         match lost.as_slice() {
-            [] => predict(Severity::Harmless, "They have leaders: nothing happens."),
-            [(name, broker, 0)] => {
-                predict(Severity::Notice, format!("{broker} leads {name} and has every committed record."))
-            }
-            [(name, broker, records)] => {
-                predict(Severity::Severe, format!("{broker} leads {name}, and {records} committed records are lost."))
-            }
+            [] => predicted_effect(EffectSeverity::Harmless, "They have leaders: nothing happens."),
+            [(name, broker, 0)] => predicted_effect(
+                EffectSeverity::Notice,
+                format!("{broker} leads {name} and has every committed record."),
+            ),
+            [(name, broker, records)] => predicted_effect(
+                EffectSeverity::Severe,
+                format!("{broker} leads {name}, and {records} committed records are lost."),
+            ),
             several => {
                 let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
-                let count = count_partitions(several.len());
-                predict(Severity::Severe, format!("{count} get leaders, and {records} committed records are lost."))
+                let count = format_partition_count(several.len());
+                predicted_effect(
+                    EffectSeverity::Severe,
+                    format!("{count} get leaders, and {records} committed records are lost."),
+                )
             }
         }
     }
@@ -649,19 +695,19 @@ impl Observer {
                 && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
         };
         match self.partitions.iter().filter(moves).count() {
-            0 => predict(Severity::Harmless, "Every preferred replica that is in sync leads already."),
-            1 => predict(Severity::Harmless, "1 partition moves its leader."),
-            count => predict(Severity::Harmless, format!("{count} partitions move their leaders.")),
+            0 => predicted_effect(EffectSeverity::Harmless, "Every preferred replica that is in sync leads already."),
+            1 => predicted_effect(EffectSeverity::Harmless, "1 partition moves its leader."),
+            count => predicted_effect(EffectSeverity::Harmless, format!("{count} partitions move their leaders.")),
         }
     }
 
     /// The partitions to move, and the brokers that can take them.
-    fn placement(&self) -> ClusterLayout {
+    fn cluster_layout(&self) -> ClusterPlacement {
         let placed = |partition: &ObservedPartition| {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
             let leader = partition.leader(&self.liveness);
-            let size = leader.and_then(|leader| partition.report_of(leader));
+            let size = leader.and_then(|leader| partition.replica_report(leader));
             PartitionPlacement {
                 partition: PartitionArg {
                     topic: partition.name.topic.to_string(),
@@ -679,36 +725,36 @@ impl Observer {
         let mut partitions: Vec<PartitionPlacement> = self.partitions.iter().map(placed).collect();
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
-        ClusterLayout { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
+        ClusterPlacement { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
     }
 
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
     fn predict_moves(&self, command: &Command) -> Option<PredictedEffect> {
         if self.partitions.len() > PLANNED_MAX {
-            return predict(Severity::Notice, "With --plan it shows what would move.");
+            return predicted_effect(EffectSeverity::Notice, "With --plan it shows what would move.");
         }
         let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
             Ok(command) => command,
             Err(reason) => return predict_rejection(&reason),
         };
-        let (request, moving) = PlacementGoal::from_command(&command)?;
-        let placement = self.placement();
-        let plan = match placement.plan(&request) {
+        let (request, moving) = ReassignmentGoal::from_command(&command)?;
+        let placement = self.cluster_layout();
+        let plan = match placement.plan_moves(&request) {
             Ok(moves) => ReassignmentPlan::new(moves, moving).with_obstacles(&placement),
             Err(reason) => return predict_rejection(&reason),
         };
-        let severity = if plan.new_replica_count() == 0 { Severity::Harmless } else { Severity::Notice };
-        predict(severity, plan.summary().join(" "))
+        let severity = if plan.new_replica_count() == 0 { EffectSeverity::Harmless } else { EffectSeverity::Notice };
+        predicted_effect(severity, plan.summary().join(" "))
     }
 
     fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedEffect> {
         if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
-            return predict(Severity::Refused, format!("There is no broker {unknown}."));
+            return predicted_effect(EffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         let (mut copied, mut unreported) = (0, 0);
         for name in named {
             let Some(partition) = self.find_partition(name) else {
-                return predict(Severity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
             match log_size(partition) {
@@ -717,12 +763,18 @@ impl Observer {
             }
         }
         match copied {
-            _ if unreported > 0 => predict(
-                Severity::Notice,
-                format!("{} are copied to {}. Their size is not known.", count_replicas(unreported), join_ids(to)),
+            _ if unreported > 0 => predicted_effect(
+                EffectSeverity::Notice,
+                format!(
+                    "{} are copied to {}. Their size is not known.",
+                    format_replica_count(unreported),
+                    join_ids(to)
+                ),
             ),
-            0 => predict(Severity::Harmless, "Nothing has to be copied."),
-            copied => predict(Severity::Notice, format!("{} are copied to {}.", bytes(copied), join_ids(to))),
+            0 => predicted_effect(EffectSeverity::Harmless, "Nothing has to be copied."),
+            copied => {
+                predicted_effect(EffectSeverity::Notice, format!("{} are copied to {}.", bytes(copied), join_ids(to)))
+            }
         }
     }
 }

@@ -4,7 +4,7 @@
 //! Not here: the sentence (`tui`), and its explanation (`explain`).
 
 use super::Observer;
-use crate::view::{BrokerState, CatchUp, HealthSummary, LostRecords, PartitionName};
+use crate::view::{BrokerCatchUp, BrokerState, HealthSummary, LostRecords, PartitionName};
 use kafkarium_command::Acks;
 use kafkarium_engine::observe::ElectionReason;
 
@@ -13,7 +13,7 @@ const RECENT_MS: u64 = 30_000;
 
 impl Observer {
     pub(super) fn health_summary(&self) -> HealthSummary {
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let losses = self.brokers.values().filter(|broker| {
             let loss = broker.outage.as_ref();
@@ -27,7 +27,7 @@ impl Observer {
         let catching_up = back.filter_map(|broker| {
             let share = self.partitions.broker_load(broker.id);
             let (replicas, records) = (share.lagging, share.lagging_records);
-            (replicas > 0).then_some(CatchUp {
+            (replicas > 0).then_some(BrokerCatchUp {
                 broker: broker.id,
                 replicas,
                 records,
@@ -56,12 +56,12 @@ impl Observer {
             name: PartitionName::new(&loss.partition.topic, loss.partition.partition),
             first_offset: loss.first_offset,
             last_offset: loss.last_offset,
-            rule: self.loss_rule(loss),
+            rule: self.describe_loss_cause(loss),
         })
     }
 
     /// The rule of Kafka that allows the loss.
-    fn loss_rule(&self, loss: &crate::ledger::RecordLoss) -> String {
+    fn describe_loss_cause(&self, loss: &crate::ledger::AckedRecordLoss) -> String {
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let reason = partition.and_then(|partition| partition.election).map(|(_, reason)| reason);
         let power_was_lost = self

@@ -7,14 +7,14 @@
 
 use super::broker::ObservedBroker;
 use super::forecast::OutageImpact;
-use super::{HostNote, Observer};
+use super::{HostEventDescription, Observer};
 use crate::meter::RateMeter;
 use crate::view::{
-    CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic,
-    LinkView, Severity,
+    CommandImpact, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ImpactItem, ImpactKind,
+    LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
-use kafkarium_command::values::duration_argument;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskCommand, parse_line};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::BrokerId;
@@ -26,7 +26,7 @@ const FRESH_MS: u64 = 2_000;
 
 /// The present state of a link, as its host reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LinkReport {
+pub struct NetworkLinkReport {
     /// Sender and receiver.
     pub link: Link,
     /// The faults that are set on it.
@@ -42,7 +42,7 @@ pub struct LinkReport {
 /// The last report of a link, and its rates.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct ObservedLink {
-    report: LinkReport,
+    report: NetworkLinkReport,
     messages: RateMeter,
     bytes: RateMeter,
 }
@@ -60,8 +60,8 @@ enum OutageKind {
     Suspended,
 }
 
-fn point(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactPoint {
-    ImpactPoint { kind, count: count.into(), text: text.into() }
+fn impact_point(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactItem {
+    ImpactItem { kind, count: count.into(), text: text.into() }
 }
 
 /// `partition gets`, `partitions get`.
@@ -80,18 +80,18 @@ fn named(names: &[String]) -> String {
 
 impl Observer {
     /// The data of the Faults screen.
-    pub(super) fn faults_view(&self, request: &FaultsRequest) -> FaultsView {
-        let outlook = |line: &String| CommandImpact { line: line.clone(), points: self.impact_points(line) };
+    pub(super) fn faults_view(&self, request: &FaultsViewRequest) -> FaultsView {
+        let impact = |line: &String| CommandImpact { line: line.clone(), points: self.impact_points(line) };
         FaultsView {
             link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
-            impact: request.line.as_ref().map(outlook),
+            impact: request.line.as_ref().map(impact),
         }
     }
 
-    fn impact_points(&self, line: &str) -> Vec<ImpactPoint> {
-        let Ok(command) = parse_line(line) else { return vec![point(ImpactKind::Unknown, None, "not known")] };
+    fn impact_points(&self, line: &str) -> Vec<ImpactItem> {
+        let Ok(command) = parse_line(line) else { return vec![impact_point(ImpactKind::Unknown, None, "not known")] };
         let effect = self.predict_effect(&command);
-        let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == Severity::Refused);
+        let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == EffectSeverity::Refused);
         let kind = match &command {
             Command::Kill { who: selector }
             | Command::Disk(DiskCommand::Full { who: selector } | DiskCommand::Fail { who: selector })
@@ -106,8 +106,8 @@ impl Observer {
         let down = kind.and_then(|(selector, kind)| Some((self.resolve_if_up(selector)?, kind)));
         match (down, effect) {
             (Some((down, kind)), _) if !is_refused => self.outage_points(&down, kind),
-            (_, Some(effect)) => vec![point(ImpactKind::Other(effect.severity), None, effect.text)],
-            (_, None) => vec![point(ImpactKind::Unknown, None, "not known")],
+            (_, Some(effect)) => vec![impact_point(ImpactKind::Other(effect.severity), None, effect.text)],
+            (_, None) => vec![impact_point(ImpactKind::Unknown, None, "not known")],
         }
     }
 
@@ -118,13 +118,13 @@ impl Observer {
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
-    fn outage_points(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactPoint> {
+    fn outage_points(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactItem> {
         let impact = self.outage_impact(down);
         let mut points = partition_points(&impact, kind);
         points.extend(self.quorum_point(down));
         match kind {
             OutageKind::PowerLoss => {
-                points.push(point(
+                points.push(impact_point(
                     ImpactKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
@@ -132,33 +132,33 @@ impl Observer {
             }
             OutageKind::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
-                let text = format!("no broker notices: it is fenced after {}", duration_argument(session));
-                points.push(point(ImpactKind::Other(Severity::Notice), None, text));
+                let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
+                points.push(impact_point(ImpactKind::Other(EffectSeverity::Notice), None, text));
             }
             OutageKind::Killed | OutageKind::ControlledShutdown => {}
         }
         points.extend(self.unknown_points(down, &impact));
         if points.is_empty() {
-            points.push(point(ImpactKind::Other(Severity::Harmless), None, "no partition needs it"));
+            points.push(impact_point(ImpactKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
         }
         points
     }
 
-    fn quorum_point(&self, down: &[BrokerId]) -> Option<ImpactPoint> {
-        let (up, voters, needed) = self.voters_without(down);
-        let had_quorum = self.voters_without(&[]).0 >= needed;
+    fn quorum_point(&self, down: &[BrokerId]) -> Option<ImpactItem> {
+        let (up, voters, needed) = self.count_voters_without(down);
+        let had_quorum = self.count_voters_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
-            return Some(point(ImpactKind::NoQuorum, None, text));
+            return Some(impact_point(ImpactKind::NoQuorum, None, text));
         }
         let moves = self.controller.is_some_and(|controller| down.contains(&controller));
-        moves.then(|| point(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
+        moves.then(|| impact_point(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
     }
 
     /// What is not known, and why.
-    fn unknown_points(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactPoint> {
+    fn unknown_points(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
         if self.image_from.is_none() {
-            return vec![point(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
+            return vec![impact_point(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
         }
         let mut points = Vec::new();
         if impact.unreported > 0 {
@@ -166,23 +166,23 @@ impl Observer {
                 "{} of which it has reported nothing: not known",
                 partitions(impact.unreported, "", "").trim_end()
             );
-            points.push(point(ImpactKind::Unknown, impact.unreported as u64, text));
+            points.push(impact_point(ImpactKind::Unknown, impact.unreported as u64, text));
         }
         for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
-            let age_ms = self.moment.at_ms.saturating_sub(broker.snapshot_at_ms);
+            let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
             if age_ms > FRESH_MS {
                 let text = format!(
                     "{} has reported nothing for {}: the rest is not known",
                     broker.id,
-                    duration_argument(Duration::from_secs(age_ms / 1_000))
+                    format_duration_arg(Duration::from_secs(age_ms / 1_000))
                 );
-                points.push(point(ImpactKind::Unknown, None, text));
+                points.push(impact_point(ImpactKind::Unknown, None, text));
             }
         }
         points
     }
 
-    fn link_view(&self, (from, to): Link) -> LinkView {
+    fn link_view(&self, (from, to): Link) -> NetworkLinkView {
         let report = self.links.get(&(from, to)).map(|link| &link.report);
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
         let acting = self.faults.iter().filter(|fault| fault.active.links.contains(&(from, to)));
@@ -199,7 +199,7 @@ impl Observer {
         let stopped_ms = [stops((from, to)), stops((to, from))].into_iter().flatten().min().filter(|_| is_copied);
         let lag_time_max_ms = self.setup.cluster.replica_lag_time_max_ms;
         let is_cut = acting.clone().any(|fault| fault.active.kind == FaultKind::Cut);
-        LinkView {
+        NetworkLinkView {
             ends: (from, to),
             faults: LinkFaults { is_cut: faults.is_cut || is_cut, ..faults },
             held: report.map_or(0, |report| report.held),
@@ -217,7 +217,7 @@ impl Observer {
 
     /// The traffic of a link, if its host counts it. The bytes of clients come from the brokers.
     fn link_traffic(&self, link: Link) -> Option<LinkTraffic> {
-        let rates = |id: BrokerId| self.brokers.get(&id).map(ObservedBroker::rates);
+        let rates = |id: BrokerId| self.brokers.get(&id).map(ObservedBroker::byte_rates);
         let of_clients = match link {
             (CLIENTS, broker) => rates(broker).map(|(bytes_in, _)| bytes_in),
             (broker, CLIENTS) => rates(broker).map(|(_, bytes_out)| bytes_out),
@@ -232,8 +232,8 @@ impl Observer {
     }
 
     /// Partitions that one broker leads and another replicates.
-    fn replication_between(&self, leader: BrokerId, follower: BrokerId) -> LinkReplication {
-        let mut copies = LinkReplication::default();
+    fn replication_between(&self, leader: BrokerId, follower: BrokerId) -> LinkReplicationStats {
+        let mut copies = LinkReplicationStats::default();
         if leader == CLIENTS || follower == CLIENTS {
             return copies;
         }
@@ -249,8 +249,8 @@ impl Observer {
         copies
     }
 
-    /// Adds a fact about faults of links, which are a problem of the brokers at both ends.
-    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostNote) -> EventId {
+    /// Adds an event about faults of links, which are a problem of the brokers at both ends.
+    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostEventDescription) -> EventId {
         let event = self.record_host_event(note);
         self.events.set_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
         event
@@ -263,8 +263,8 @@ impl Observer {
     }
 
     /// Sets the faults and the traffic of links.
-    pub fn set_links(&mut self, reports: Vec<LinkReport>) {
-        let at_ms = self.moment.at_ms;
+    pub fn set_links(&mut self, reports: Vec<NetworkLinkReport>) {
+        let at_ms = self.time.at_ms;
         let mut before = std::mem::take(&mut self.links);
         for report in reports {
             let (mut messages, mut bytes) =
@@ -278,7 +278,7 @@ impl Observer {
     }
 }
 
-fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactPoint> {
+fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactItem> {
     let mut points = Vec::new();
     let until = if kind == OutageKind::ControlledShutdown { " until it is back" } else { "" };
     if impact.moved > 0 {
@@ -288,21 +288,21 @@ fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactPoint>
             }
             _ => partitions(impact.moved, "gets a new leader", "get a new leader"),
         };
-        points.push(point(ImpactKind::NewLeader, impact.moved as u64, text));
+        points.push(impact_point(ImpactKind::NewLeader, impact.moved as u64, text));
     }
     if !impact.leaderless.is_empty() {
         let count = impact.leaderless.len();
         let text = partitions(count, "loses its last in-sync replica", "lose their last in-sync replica");
-        points.push(point(ImpactKind::Offline, count as u64, format!("{text}{}", named(&impact.leaderless))));
+        points.push(impact_point(ImpactKind::Offline, count as u64, format!("{text}{}", named(&impact.leaderless))));
     }
     if !impact.below_min_isr.is_empty() {
         let count = impact.below_min_isr.len();
         let text = partitions(count, "drops below min ISR", "drop below min ISR");
-        points.push(point(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
+        points.push(impact_point(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
     }
     if impact.fewer_in_sync > 0 {
         let text = partitions(impact.fewer_in_sync, "is", "are");
-        points.push(point(
+        points.push(impact_point(
             ImpactKind::FewerReplicas,
             impact.fewer_in_sync as u64,
             format!("{text} under-replicated{until}"),
@@ -314,7 +314,7 @@ fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactPoint>
         } else {
             "records not replicated yet: at risk"
         };
-        points.push(point(ImpactKind::AtRisk, impact.at_risk, text));
+        points.push(impact_point(ImpactKind::AtRisk, impact.at_risk, text));
     }
     points
 }

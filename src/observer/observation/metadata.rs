@@ -1,9 +1,9 @@
 //! Applies the newest metadata of the brokers to the observer's partitions.
 
 use super::super::rules;
-use super::super::view::{EventKind, PartitionName};
+use super::super::view::{PartitionName, TimelineEventKind};
 use super::Observer;
-use super::partition::{Liveness, ObservedPartition};
+use super::partition::{BrokerUpState, ObservedPartition};
 use kafkarium_engine::controller::configs;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshot;
@@ -16,12 +16,12 @@ impl Observer {
         let newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
         // Images of one broker share what has not changed, which makes the comparison cheap. Another broker's image is only used if that
         // one is not available.
-        let from = self.image_from.filter(|from| matches!(self.liveness.get(from), Some(Liveness::Up { .. })));
+        let from = self.image_from.filter(|from| matches!(self.liveness.get(from), Some(BrokerUpState::Up { .. })));
         let is_due = from.is_none_or(|from| {
             from == snapshot.broker
                 || self.controller == Some(snapshot.broker)
                 || self.brokers.get(&from).is_none_or(|source| {
-                    source.snapshot_at_ms + 1_000 < self.moment.at_ms && self.controller != Some(from)
+                    source.snapshot_at_ms + 1_000 < self.time.at_ms && self.controller != Some(from)
                 })
         });
         if newer && is_due {
@@ -40,8 +40,8 @@ impl Observer {
         for (id, topic) in &delta.removed_topics {
             self.partitions.remove_topic(*id);
             for number in topic.partitions.keys() {
-                for fault in [EventKind::LeaderLost, EventKind::HighWatermarkStalled] {
-                    self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.moment.at_ms);
+                for fault in [TimelineEventKind::LeaderLost, TimelineEventKind::HighWatermarkStalled] {
+                    self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.time.at_ms);
                 }
             }
             self.deleted_topics.push(topic.name.clone());
@@ -75,7 +75,7 @@ impl Observer {
         state: kafkarium_engine::controller::record::PartitionState,
         min_isr: u32,
     ) {
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         if self.partitions.get(id).is_none() {
             let name = PartitionName::new(topic, id.partition);
             self.partitions.add(ObservedPartition::new(id, name, state, min_isr, at_ms));

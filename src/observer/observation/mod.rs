@@ -32,7 +32,7 @@ mod snapshots;
 mod tests;
 
 pub use crate::pipelines::client_traffic;
-pub use crate::view::ClockReading;
+pub use crate::view::ClusterTime;
 pub use clients::{groups, shares};
 pub use recording::{file, recorder};
 
@@ -41,19 +41,19 @@ use clients::coordinators;
 use events::{describe, event_ring, metadata_text};
 use partitions::{detail, partition, topics};
 
-pub use attached::{GroupLag, format_time_range, pseudo_partition_of};
+pub use attached::{GroupLag, format_time_range, pseudo_partition};
 pub use broker::DiskUsage;
-pub use impact::LinkReport;
+pub use impact::NetworkLinkReport;
 
 use super::ledger::LedgerReport;
 use super::rules::RuleChecker;
 use super::view::{
-    ActiveFault, BrokenRule, BrokerCard, BrokerState, Capabilities, ClusterView, EventKind, FaultChip, LedgerView,
-    PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
+    ActiveFault, BrokenRule, BrokerCard, BrokerState, ClusterView, FaultBadge, HostCapabilities, LedgerView,
+    PartitionSeverity, PartitionTotals, TimelineEventKind, ViewChange, ViewRequest,
 };
-use crate::meter::SampleRing;
+use crate::meter::TimeSeriesRing;
 use broker::ObservedBroker;
-use client_traffic::ClientTraffic;
+use client_traffic::ObservedClients;
 use coordinators::CoordinatorSnapshots;
 use event_ring::{EventRing, NewClusterEvent};
 use impact::ObservedLink;
@@ -62,7 +62,7 @@ use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventId, SnapshotScope};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use partition::{BrokerLiveness, Liveness, ObservedPartition};
+use partition::{BrokerUpState, LivenessByBroker, ObservedPartition};
 use partitions::{ObservedPartitions, SeverityChange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -81,7 +81,7 @@ const FULL_SNAPSHOT_MAX: usize = 600;
 const ATTENTION_MAX: usize = 200;
 /// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed by then came from a controller
 /// that had already been replaced.
-const AHEAD_MAX_MS: u64 = 1_000;
+const UNCOMMITTED_MAX_MS: u64 = 1_000;
 /// With more partitions, every snapshot also has this many others, in turn.
 const ROUND_ROBIN_PARTITIONS: usize = 1_000;
 
@@ -93,7 +93,7 @@ pub struct ObserverConfig {
     /// `HOST:PORT,…` for clients.
     pub bootstrap_servers: String,
     /// What the host can do.
-    pub can: Capabilities,
+    pub can: HostCapabilities,
     /// What is lost when the user quits, as a sentence.
     pub quit_loses: Option<String>,
     /// The offset of the user's time zone from UTC, in seconds.
@@ -106,8 +106,8 @@ pub struct ObserverConfig {
 
 /// An event of the host: an action of it, or something that happened to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HostNote {
-    pub kind: EventKind,
+pub struct HostEventDescription {
+    pub kind: TimelineEventKind,
     /// One line: `link 1 ⇄ 3 cut`.
     pub text: String,
     pub broker: Option<BrokerId>,
@@ -122,25 +122,25 @@ pub struct DisplayedFault {
     /// Its entry in the list.
     pub active: ActiveFault,
     /// The chip on each broker it acts on.
-    pub chips: Vec<(BrokerId, FaultChip)>,
+    pub chips: Vec<(BrokerId, FaultBadge)>,
 }
 
 /// The data that groups need from partitions and coordinators.
-struct ObserverGroupContext<'a> {
+struct ObserverGroupSource<'a> {
     partitions: &'a ObservedPartitions,
-    liveness: &'a BrokerLiveness,
+    liveness: &'a LivenessByBroker,
     offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
     coordinated: &'a CoordinatorSnapshots,
 }
 
-impl groups::GroupContext for ObserverGroupContext<'_> {
+impl groups::GroupDataSource for ObserverGroupSource<'_> {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
         self.partitions.by_name(topic, partition)?.high_watermark
     }
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {
         if let Some(broker) = attached::pseudo_partition_broker(partition) {
-            return matches!(self.liveness.get(&broker), Some(Liveness::Up { .. })).then_some(broker);
+            return matches!(self.liveness.get(&broker), Some(BrokerUpState::Up { .. })).then_some(broker);
         }
         self.partitions.by_name(GROUPS_TOPIC, partition)?.leader(self.liveness)
     }
@@ -163,10 +163,11 @@ pub struct Observer {
     /// It observes an attached cluster: no bytes, no rules, no exact times.
     #[serde(rename = "is_outside")]
     is_attached: bool,
-    moment: ClockReading,
+    #[serde(rename = "moment")]
+    time: ClusterTime,
     brokers: BTreeMap<BrokerId, ObservedBroker>,
     #[serde(rename = "lives")]
-    liveness: BrokerLiveness,
+    liveness: LivenessByBroker,
     #[serde(with = "crate::once")]
     image: Arc<MetadataImage>,
     image_from: Option<BrokerId>,
@@ -174,25 +175,26 @@ pub struct Observer {
     coordinated: CoordinatorSnapshots,
     #[serde(rename = "facts")]
     events: EventRing,
-    stalls: SampleRing<u32>,
-    bytes_in: SampleRing<u64>,
+    stalls: TimeSeriesRing<u32>,
+    bytes_in: TimeSeriesRing<u64>,
     faults: Vec<DisplayedFault>,
     links: BTreeMap<Link, ObservedLink>,
     ledger: Option<LedgerReport>,
     notice: Option<String>,
     /// The URL of the HTTP interface.
-    http: Option<String>,
+    #[serde(rename = "http")]
+    http_url: Option<String>,
     /// The folder with the settings for secured clients.
     #[serde(skip)]
     settings: Option<PathBuf>,
     unknown_since_ms: Option<u64>,
     #[serde(skip)]
     rules: RuleChecker,
-    /// The first violation of a rule that was seen, and its fact.
+    /// The first violation of a rule that was seen, and its event.
     broken: Option<(EventId, BrokenRule)>,
     controller: Option<BrokerId>,
     no_controller_since_ms: Option<u64>,
-    /// The fact that there is no controller, while there is none.
+    /// The event that there is no controller, while there is none.
     controller_lost: Option<EventId>,
     /// Partitions with an event that is newer than the metadata, and since when.
     #[serde(skip)]
@@ -202,11 +204,11 @@ pub struct Observer {
     groups: groups::ObservedGroups,
     /// The clients that write and read.
     #[serde(default)]
-    flows: ClientTraffic,
-    quorum: quorum::QuorumHistory,
-    xray: detail::PartitionDetailState,
+    flows: ObservedClients,
+    quorum: quorum::ObservedQuorum,
+    xray: detail::PartitionDetailTracker,
     disk_losses: disk_loss::DiskLosses,
-    /// Rises with every change of a fact on the screen.
+    /// Rises with every change of a state on the screen.
     revision: u64,
     /// Rises with every change of a number.
     progress: u64,
@@ -233,7 +235,7 @@ impl Observer {
         Observer {
             setup: Arc::new(setup),
             is_attached: false,
-            moment: ClockReading::default(),
+            time: ClusterTime::default(),
             brokers,
             liveness,
             image: Arc::default(),
@@ -241,13 +243,13 @@ impl Observer {
             partitions: ObservedPartitions::default(),
             coordinated: CoordinatorSnapshots::default(),
             events: EventRing::default(),
-            stalls: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
-            bytes_in: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
+            stalls: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
+            bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
             faults: Vec::new(),
             links: BTreeMap::new(),
             ledger: None,
             notice: None,
-            http: None,
+            http_url: None,
             settings: None,
             unknown_since_ms: None,
             rules: RuleChecker::default(),
@@ -258,9 +260,9 @@ impl Observer {
             ahead: BTreeMap::new(),
             deleted_topics: Vec::new(),
             groups: groups::ObservedGroups::default(),
-            flows: ClientTraffic::default(),
-            quorum: quorum::QuorumHistory::default(),
-            xray: detail::PartitionDetailState::default(),
+            flows: ObservedClients::default(),
+            quorum: quorum::ObservedQuorum::default(),
+            xray: detail::PartitionDetailTracker::default(),
             disk_losses: disk_loss::DiskLosses::default(),
             revision: 0,
             progress: 0,
@@ -273,38 +275,38 @@ impl Observer {
     }
 
     /// Sets the time of all data that is passed in from now on. Called before each round of snapshots.
-    pub fn set_time(&mut self, moment: ClockReading) {
-        if std::mem::discriminant(&moment.clock) != std::mem::discriminant(&self.moment.clock) {
+    pub fn set_time(&mut self, moment: ClusterTime) {
+        if std::mem::discriminant(&moment.clock) != std::mem::discriminant(&self.time.clock) {
             self.revision += 1;
         }
-        self.moment = moment;
+        self.time = moment;
         let totals = self.partitions.totals();
         let at_ms = moment.at_ms;
         self.stalls.push(at_ms, totals.no_leader + totals.stalled);
-        let bytes_in = self.brokers.values().map(|broker| broker.rates().0).sum();
+        let bytes_in = self.brokers.values().map(|broker| broker.byte_rates().0).sum();
         self.bytes_in.push(at_ms, if self.is_attached { totals.records_in_per_s } else { bytes_in });
         for broker in self.brokers.values_mut() {
             let records = self.is_attached.then(|| self.partitions.broker_load(broker.id).records_per_s);
-            broker.sample(at_ms, records);
+            broker.sample_rates(at_ms, records);
         }
         self.partitions.topics().sample(at_ms);
     }
 
     /// The time that was set last.
-    pub fn moment(&self) -> ClockReading {
-        self.moment
+    pub fn time(&self) -> ClusterTime {
+        self.time
     }
 
     /// Adds a broker. It is down until its host reports otherwise.
     pub fn add_broker(&mut self, broker: BrokerId, port: u16) {
-        self.brokers.entry(broker).or_insert_with(|| ObservedBroker::new(broker, port, self.moment.at_ms));
+        self.brokers.entry(broker).or_insert_with(|| ObservedBroker::new(broker, port, self.time.at_ms));
         self.refresh_liveness();
     }
 
     /// Removes a broker permanently.
     pub fn remove_broker(&mut self, broker: BrokerId) {
         if let Some(entry) = self.brokers.remove(&broker).and_then(|broker| broker.state_event) {
-            self.events.end(entry, self.moment.at_ms);
+            self.events.end(entry, self.time.at_ms);
         }
         self.refresh_liveness();
     }
@@ -317,7 +319,7 @@ impl Observer {
 
     /// Sets the URL of the HTTP interface.
     pub fn set_http_url(&mut self, url: &str) {
-        self.http = Some(url.to_owned());
+        self.http_url = Some(url.to_owned());
         self.revision += 1;
     }
 
@@ -328,8 +330,8 @@ impl Observer {
     }
 
     /// The URL of the HTTP interface.
-    pub fn http(&self) -> Option<&str> {
-        self.http.as_deref()
+    pub fn http_url(&self) -> Option<&str> {
+        self.http_url.as_deref()
     }
 
     /// Sets a notice about this machine that the user must know: `machine stalled 1.2 s`.
@@ -375,7 +377,7 @@ impl Observer {
     /// The host changed the state of a broker's process, or the process ended by itself. The returned id is the cause in the broker's
     /// steps and messages that follow.
     pub fn set_broker_state(&mut self, id: BrokerId, state: BrokerState, cause: Option<EventId>) -> EventId {
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         let event = self.events.next_host_event();
         let Some(broker) =
             self.brokers.get_mut(&id).filter(|broker| broker.host_state != state || broker.state_event.is_none())
@@ -387,7 +389,7 @@ impl Observer {
         let before = broker.state_event;
         let line = match (&broker.host_state, &state) {
             (BrokerState::Suspended, BrokerState::Running) => {
-                Some((EventKind::Resumed, format!("broker {id} resumed")))
+                Some((TimelineEventKind::Resumed, format!("broker {id} resumed")))
             }
             _ => describe::describe_process_state(id, &state),
         };
@@ -422,25 +424,25 @@ impl Observer {
         event
     }
 
-    /// Adds a fact of the host. The returned id is the cause of what follows.
-    pub fn record_host_event(&mut self, note: HostNote) -> EventId {
+    /// Adds an event of the host. The returned id is the cause of what follows.
+    pub fn record_host_event(&mut self, note: HostEventDescription) -> EventId {
         let event = self.events.next_host_event();
-        let HostNote { kind, text, broker, cause, is_ongoing } = note;
-        let at_ms = self.moment.at_ms;
+        let HostEventDescription { kind, text, broker, cause, is_ongoing } = note;
+        let at_ms = self.time.at_ms;
         self.events.add(NewClusterEvent { event, cause, at_ms, kind, text, broker, partition: None, is_ongoing });
         event
     }
 
-    /// Ends the fact of a note.
+    /// Ends an ongoing event of the host.
     pub fn end_event(&mut self, event: EventId) {
-        self.events.end(event, self.moment.at_ms);
+        self.events.end(event, self.time.at_ms);
     }
 
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
     /// attention, and some of the others in turn.
-    pub fn next_scope(&mut self, broker: BrokerId) -> SnapshotScope {
+    pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> SnapshotScope {
         let log_range = self.selected_range();
-        let groups = self.next_groups(broker);
+        let groups = self.next_snapshot_groups(broker);
         if self.is_small_cluster() {
             return SnapshotScope { partitions: None, log_range, groups };
         }
@@ -449,7 +451,7 @@ impl Observer {
         let from = *cursor % ids.len();
         *cursor = from + ROUND_ROBIN_PARTITIONS;
         let rotating = ids.iter().copied().cycle().skip(from).take(ROUND_ROBIN_PARTITIONS.min(ids.len()));
-        let window = self.partitions.window(self.last_request.first_row, self.last_request.row_count);
+        let window = self.partitions.ids_in_window(self.last_request.first_row, self.last_request.row_count);
         let mut partitions: Vec<PartitionId> = window
             .chain(self.partitions.unhealthy().take(ATTENTION_MAX))
             .chain(rotating)
@@ -466,8 +468,8 @@ impl Observer {
     }
 
     /// All groups if they are few. Otherwise those in view, and from time to time all: the more there are, the less often, so that the cost stays the same.
-    fn next_groups(&mut self, broker: BrokerId) -> Option<Vec<Arc<str>>> {
-        let every = (self.groups.len() + self.coordinated.transactions_len()).div_ceil(FULL_SNAPSHOT_MAX).max(1);
+    fn next_snapshot_groups(&mut self, broker: BrokerId) -> Option<Vec<Arc<str>>> {
+        let every = (self.groups.len() + self.coordinated.transaction_count()).div_ceil(FULL_SNAPSHOT_MAX).max(1);
         let round = self.rounds.entry(broker).or_default();
         *round = (*round + 1) % every;
         if *round == 0 {
@@ -484,9 +486,9 @@ impl Observer {
         Some(names)
     }
 
-    fn group_context(&self) -> ObserverGroupContext<'_> {
+    fn group_context(&self) -> ObserverGroupSource<'_> {
         let Observer { partitions, liveness, offsets_reported_at, coordinated, .. } = self;
-        ObserverGroupContext { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
+        ObserverGroupSource { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
     }
 
     /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if that was before it.
@@ -500,7 +502,7 @@ impl Observer {
         id: PartitionId,
         change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
     ) -> Option<T> {
-        let (changed, transition) = self.partitions.update(id, self.moment.at_ms, &self.liveness, change)?;
+        let (changed, transition) = self.partitions.update(id, self.time.at_ms, &self.liveness, change)?;
         if transition.from != transition.to {
             self.on_severity_change(id, transition);
         }
@@ -509,13 +511,13 @@ impl Observer {
 
     fn on_severity_change(&mut self, id: PartitionId, transition: SeverityChange) {
         self.revision += 1;
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         if transition.from == PartitionSeverity::Stalled {
-            self.events.end_for_partition(EventKind::HighWatermarkStalled, id, at_ms);
+            self.events.end_for_partition(TimelineEventKind::HighWatermarkStalled, id, at_ms);
         }
         let Some(partition) = self.partitions.get(id) else { return };
         if transition.to == PartitionSeverity::Stalled {
-            let waits_for = partition.waits_for(transition.to, &self.liveness);
+            let waits_for = partition.blocking_broker(transition.to, &self.liveness);
             let fault = waits_for.and_then(|broker| self.events.ongoing_fault_of(broker)).map(|entry| entry.event);
             let text = match waits_for {
                 Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
@@ -525,7 +527,7 @@ impl Observer {
                 event: self.events.next_host_event(),
                 cause: fault.or(partition.isr_change.map(|reported| reported.event)),
                 at_ms: partition.severity_since_ms,
-                kind: EventKind::HighWatermarkStalled,
+                kind: TimelineEventKind::HighWatermarkStalled,
                 text,
                 broker: waits_for,
                 partition: Some((id, partition.name.clone())),
@@ -537,7 +539,7 @@ impl Observer {
 
     /// Updates the brokers' states, the controller and what depends on them.
     fn refresh_brokers(&mut self) {
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         let image = Arc::clone(&self.image);
         let mut is_changed = false;
         for broker in self.brokers.values_mut() {
@@ -568,17 +570,17 @@ impl Observer {
 
     /// Takes back elections that were reported and never committed.
     fn revert_uncommitted(&mut self) {
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         for (id, since_ms) in self.ahead.clone() {
             let committed = self.image.topics.get(&id.topic).and_then(|topic| topic.partitions.get(&id.partition));
             let reported = self.partitions.get(id).map(|partition| partition.state.leader_epoch);
             match (committed.cloned(), reported) {
                 (Some(committed), Some(reported)) if reported > committed.leader_epoch => {
-                    if since_ms + AHEAD_MAX_MS > at_ms {
+                    if since_ms + UNCOMMITTED_MAX_MS > at_ms {
                         continue;
                     }
                     if committed.leader.is_some() {
-                        self.events.end_for_partition(EventKind::LeaderLost, id, at_ms);
+                        self.events.end_for_partition(TimelineEventKind::LeaderLost, id, at_ms);
                     }
                     self.update_partition(id, |partition| {
                         partition.revert_to(committed);
@@ -594,7 +596,7 @@ impl Observer {
 
     /// Updates the partitions after a change of the brokers' states.
     fn refresh_liveness(&mut self) {
-        let liveness: BrokerLiveness = self.brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
+        let liveness: LivenessByBroker = self.brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
         if liveness == self.liveness {
             return;
         }
@@ -620,7 +622,7 @@ impl Observer {
     }
 
     /// What has changed since the last view.
-    pub fn change_since_view(&self) -> ViewChange {
+    pub fn change_since_last_view(&self) -> ViewChange {
         if self.shown.0 != self.revision + self.events.revision {
             ViewChange::State
         } else if self.shown.1 != self.progress {
@@ -650,14 +652,14 @@ impl Observer {
     pub fn view(&mut self, request: &ViewRequest) -> ClusterView {
         self.shown = (self.revision + self.events.revision, self.progress);
         self.last_request = request.clone();
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let brokers = self.broker_cards(request.spark_samples);
         let timeline = self.timeline(request.end_ms.unwrap_or(now_ms), request);
         ClusterView {
             at_ms: now_ms,
-            wall_ms: self.moment.wall_ms,
+            wall_ms: self.time.wall_ms,
             utc_offset_s: self.setup.utc_offset_s,
-            clock: self.moment.clock,
+            clock: self.time.clock,
             host: self.host_info(),
             totals: PartitionTotals {
                 bytes_in_per_s: (!self.is_attached)

@@ -11,10 +11,10 @@ use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
 use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterQuery, GroupStats, PartitionMetric, ReplicaList, TopicAccess,
+    ClusterMetric, ClusterQuery, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
 };
-use kafkarium_command::values::Setting;
-use kafkarium_command::{BrokerSelector, CompletionSource, CompletionValue, PartitionArg, TopicCommand};
+use kafkarium_command::values::KeyValueArg;
+use kafkarium_command::{BrokerSelector, CompletionCandidate, CompletionSource, PartitionArg, TopicCommand};
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::group::partition_of;
@@ -32,7 +32,7 @@ impl Observer {
     /// A partition with its replicas, and the groups that read it.
     pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionView { row, groups: self.groups.readers_of(name, READERS_MAX) })
+        Some(PartitionView { row, groups: self.groups.partition_readers(name, READERS_MAX) })
     }
 
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -40,8 +40,8 @@ impl Observer {
     }
 
     /// The brokers that a BROKER argument means now. An error is a sentence.
-    pub fn resolve_brokers(&self, who: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        match who {
+    pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        match selector {
             BrokerSelector::Ids(ids) => match ids.iter().find(|id| !self.brokers.contains_key(id)) {
                 Some(unknown) => Err(format!("there is no broker {unknown}")),
                 None => Ok(ids.clone()),
@@ -86,7 +86,7 @@ impl Observer {
                 partitions: i32::try_from(states.len()).ok(),
                 replicas: i16::try_from(replicas).ok(),
                 assignment: None,
-                config: config.map(|(key, value)| Setting { key: key.clone(), value: value.clone() }).collect(),
+                config: config.map(|(key, value)| KeyValueArg { key: key.clone(), value: value.clone() }).collect(),
             })
         });
         commands.collect()
@@ -121,11 +121,11 @@ impl ClusterQuery for Observer {
         Some(self.controller)
     }
 
-    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
         let state = &self.find_partition(partition)?.state;
         Some(match list {
-            ReplicaList::Isr => state.isr.clone(),
-            ReplicaList::Replicas => state.replicas.clone(),
+            ReplicaListKind::Isr => state.isr.clone(),
+            ReplicaListKind::Replicas => state.replicas.clone(),
         })
     }
 
@@ -136,7 +136,7 @@ impl ClusterQuery for Observer {
         on: Option<BrokerId>,
     ) -> Option<i64> {
         let known = self.find_partition(partition)?;
-        let replica = || known.report_of(on.or_else(|| known.leader(&self.liveness))?);
+        let replica = || known.replica_report(on.or_else(|| known.leader(&self.liveness))?);
         match (measure, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
@@ -151,7 +151,7 @@ impl ClusterQuery for Observer {
         let totals = self.partitions.totals();
         let counts = || self.ledger.as_ref().filter(|_| self.unknown_since_ms.is_none()).map(|report| report.counts);
         Some(match count {
-            ClusterMetric::Alive => self.serving_brokers() as u64,
+            ClusterMetric::Alive => self.serving_broker_count() as u64,
             ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated()),
             ClusterMetric::Leaderless => u64::from(totals.no_leader),
             ClusterMetric::Faults => self.faults.len() as u64,
@@ -167,12 +167,12 @@ impl ClusterQuery for Observer {
         })
     }
 
-    fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
+    fn applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         self.image.topic_by_name(topic)?;
-        Some(self.pipelines(0).applications_of(does, topic))
+        Some(self.pipelines(0).applications_of(access, topic))
     }
 
-    fn group(&self, group: &str) -> Option<GroupStats> {
+    fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {
             let known = self.partitions.by_name(topic, partition)?;
@@ -180,13 +180,13 @@ impl ClusterQuery for Observer {
         };
         let stats = self.groups.stats(group, &self.group_context(), end)?;
         let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
-        let stats = GroupStats { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+        let stats = GroupMetrics { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(self.share_group_stats(group)))
     }
 }
 
 impl CompletionSource for Observer {
-    fn brokers(&self) -> Vec<CompletionValue> {
+    fn brokers(&self) -> Vec<CompletionCandidate> {
         let value = |broker: &super::ObservedBroker| {
             let leaders = self.partitions.broker_load(broker.id).leaders;
             let note = match &broker.state {
@@ -202,23 +202,23 @@ impl CompletionSource for Observer {
                 BrokerState::Crashed { .. } => "crashed".to_owned(),
                 BrokerState::Silent { .. } => "does not answer".to_owned(),
             };
-            CompletionValue { text: broker.id.to_string(), note, is_rejected: false }
+            CompletionCandidate { text: broker.id.to_string(), note, is_rejected: false }
         };
         self.brokers.values().filter(|broker| !broker.is_controller_only).map(value).collect()
     }
 
-    fn topics(&self, start: &str) -> Vec<CompletionValue> {
+    fn topics(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.image.topic_ids.range(start.to_owned()..).map(|(name, _)| name);
         let value = |name: &String| {
             let partitions = self.image.topic_by_name(name).map_or(0, |topic| topic.partitions.len());
             let note = format!("{partitions} partition{}", if partitions == 1 { "" } else { "s" });
-            CompletionValue { text: name.clone(), note, is_rejected: false }
+            CompletionCandidate { text: name.clone(), note, is_rejected: false }
         };
         names.take_while(|name| name.starts_with(start)).take(VALUES_MAX).map(value).collect()
     }
 
-    fn partitions(&self, start: &str) -> Vec<CompletionValue> {
-        let names = self.partitions.starting_with(start).take(VALUES_MAX);
+    fn partitions(&self, start: &str) -> Vec<CompletionCandidate> {
+        let names = self.partitions.with_prefix(start).take(VALUES_MAX);
         let value = |name: &crate::view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
             let leader = known.and_then(|known| known.leader(&self.liveness));
@@ -228,12 +228,12 @@ impl CompletionSource for Observer {
                 Some(leader) => format!("led by {leader}"),
                 None => "no leader".to_owned(),
             };
-            CompletionValue { text: name.to_string(), note, is_rejected: false }
+            CompletionCandidate { text: name.to_string(), note, is_rejected: false }
         };
         names.map(value).filter(|value| value.text.starts_with(start)).collect()
     }
 
-    fn groups(&self, start: &str) -> Vec<CompletionValue> {
+    fn groups(&self, start: &str) -> Vec<CompletionCandidate> {
         let word = |state: GroupState| match state {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
@@ -242,22 +242,22 @@ impl CompletionSource for Observer {
                 "rebalancing"
             }
         };
-        let value = |(name, state): (&Arc<str>, GroupState)| CompletionValue {
+        let value = |(name, state): (&Arc<str>, GroupState)| CompletionCandidate {
             text: name.to_string(),
             note: word(state).to_owned(),
             is_rejected: false,
         };
-        self.groups.starting_with(start).take(VALUES_MAX).map(value).collect()
+        self.groups.with_prefix(start).take(VALUES_MAX).map(value).collect()
     }
 
-    fn transactional_ids(&self, start: &str) -> Vec<CompletionValue> {
+    fn transactional_ids(&self, start: &str) -> Vec<CompletionCandidate> {
         self.coordinated.transactional_id_completions(&self.liveness, start, VALUES_MAX)
     }
 
-    fn settings(&self, start: &str) -> Vec<CompletionValue> {
+    fn settings(&self, start: &str) -> Vec<CompletionCandidate> {
         let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
         let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
-        let value = |name: &str| CompletionValue { text: name.to_owned(), ..CompletionValue::default() };
+        let value = |name: &str| CompletionCandidate { text: name.to_owned(), ..CompletionCandidate::default() };
         names.into_iter().map(value).collect()
     }
 }

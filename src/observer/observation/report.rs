@@ -7,10 +7,11 @@ use super::attached::GroupLag;
 use super::broker::ObservedBroker;
 use super::partition::ObservedPartition;
 use crate::cluster_api::{
-    BrokerCounters, BrokerReport, ClusterReport, EventPage, GroupReport, JsonEvent, MemberReport, NameFilter,
-    OffsetReport, PartitionReport, ReplicaReport, ReportScope, event_to_json, group_state_name, partition_state_name,
+    BrokerCounters, BrokerReport, ClusterReport, CommittedOffsetReport, EventPage, GroupMemberReport, GroupReport,
+    JsonEvent, NameFilter, PartitionReport, ReplicaReport, ReportScope, event_to_json, group_state_name,
+    partition_state_name,
 };
-use crate::view::{BrokerState, GroupDetail, GroupPartition, PartitionName, TimelineEvent, wall_at};
+use crate::view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent, to_wall_ms};
 use kafkarium_engine::observe::SnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
@@ -23,7 +24,7 @@ impl Observer {
     /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
     pub fn report(&self, scope: &ReportScope) -> ClusterReport {
         let names: Vec<&PartitionName> = match &scope.partitions {
-            NameFilter::All => self.partitions.starting_with("").collect(),
+            NameFilter::All => self.partitions.with_prefix("").collect(),
             NameFilter::One(topic) => self.partitions.of_topic(topic).collect(),
             NameFilter::None => Vec::new(),
         };
@@ -35,7 +36,7 @@ impl Observer {
         };
         let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_context()));
         ClusterReport {
-            at_ms: self.moment.at_ms,
+            at_ms: self.time.at_ms,
             controller: self.controller.map(|broker| broker.0),
             brokers: self
                 .brokers
@@ -101,7 +102,7 @@ impl Observer {
     fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
         let row = partition.row(&self.liveness);
         let replica = |broker: &BrokerId| {
-            let replica_report = partition.report_of(*broker);
+            let replica_report = partition.replica_report(*broker);
             ReplicaReport {
                 broker: broker.0,
                 log_end: replica_report.map(|replica_report| replica_report.log_end),
@@ -110,8 +111,10 @@ impl Observer {
             }
         };
         let known = partition.replica_reports.iter();
-        let of_leader =
-            row.leader.and_then(|leader| partition.report_of(leader)).map(|replica_report| replica_report.log_start);
+        let of_leader = row
+            .leader
+            .and_then(|leader| partition.replica_report(leader))
+            .map(|replica_report| replica_report.log_start);
         PartitionReport {
             topic: Arc::clone(&row.name.topic),
             partition: row.name.partition,
@@ -136,19 +139,19 @@ impl Observer {
 
     /// The events after the one with this number.
     pub fn events_after(&self, after: u64) -> EventPage {
-        let now = (self.moment.at_ms, self.moment.wall_ms);
-        let (events, last_id, has_gap) = self.events.after(after, now.0);
+        let now = (self.time.at_ms, self.time.wall_ms);
+        let (events, last_id, has_gap) = self.events.events_after(after, now.0);
         let to_json = |event: &TimelineEvent| JsonEvent {
             at_ms: event.at_ms,
-            json: event_to_json(event, |at_ms| wall_at(now, at_ms)),
+            json: event_to_json(event, |at_ms| to_wall_ms(now, at_ms)),
         };
         EventPage { events: events.iter().map(to_json).collect(), has_gap, last_id }
     }
 }
 
 fn group_report(group: &GroupDetail) -> GroupReport {
-    let offset = |one: &GroupPartition| {
-        Some(OffsetReport {
+    let offset = |one: &GroupPartitionView| {
+        Some(CommittedOffsetReport {
             topic: Arc::clone(&one.name.topic),
             partition: one.name.partition,
             committed: one.committed?,
@@ -156,8 +159,8 @@ fn group_report(group: &GroupDetail) -> GroupReport {
             lag: one.lag(),
         })
     };
-    let offsets: Vec<OffsetReport> = group.partitions.iter().filter_map(offset).collect();
-    let members = group.members.iter().map(|member| MemberReport {
+    let offsets: Vec<CommittedOffsetReport> = group.partitions.iter().filter_map(offset).collect();
+    let members = group.members.iter().map(|member| GroupMemberReport {
         id: Arc::clone(&member.id),
         client: Arc::clone(&member.client),
         host: Arc::clone(&member.host),

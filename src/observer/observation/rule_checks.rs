@@ -3,9 +3,9 @@
 //! Invariant: after a gap in the reports the result is “unknown since then”, never “all hold”. A rule that was broken
 //! stays broken.
 
-use super::{HostNote, Observer};
-use crate::rules::Violation;
-use crate::view::{BrokenRule, EventKind, RulesVerdict};
+use super::{HostEventDescription, Observer};
+use crate::rules::RuleViolation;
+use crate::view::{BrokenRule, RulesVerdict, TimelineEventKind};
 
 impl Observer {
     /// Events are missing: from here on, losses and violations may have gone unseen.
@@ -13,9 +13,9 @@ impl Observer {
         if self.unknown_since_ms.is_some() {
             return;
         }
-        self.unknown_since_ms = Some(self.moment.at_ms);
-        self.record_host_event(HostNote {
-            kind: EventKind::Clock,
+        self.unknown_since_ms = Some(self.time.at_ms);
+        self.record_host_event(HostEventDescription {
+            kind: TimelineEventKind::Clock,
             text: "events were missed: what is said of records and rules is unknown from here".to_owned(),
             broker: None,
             cause: None,
@@ -24,19 +24,19 @@ impl Observer {
     }
 
     /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
-    pub fn record_rule_result(&mut self, result: Result<(), Violation>) {
-        let Err(Violation { rule, what }) = result else { return };
+    pub fn record_rule_result(&mut self, result: Result<(), RuleViolation>) {
+        let Err(RuleViolation { rule, what: description }) = result else { return };
         if self.broken.is_some() {
             return;
         }
-        let event = self.record_host_event(HostNote {
-            kind: EventKind::RuleBroken,
-            text: format!("{rule} is broken: {what}"),
+        let event = self.record_host_event(HostEventDescription {
+            kind: TimelineEventKind::RuleBroken,
+            text: format!("{rule} is broken: {description}"),
             broker: None,
             cause: None,
             is_ongoing: false,
         });
-        self.broken = Some((event, BrokenRule { rule, what, at_ms: self.moment.at_ms }));
+        self.broken = Some((event, BrokenRule { rule, what: description, at_ms: self.time.at_ms }));
     }
 
     /// The result of the rules.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
-use crate::once::Deduplicated;
+use crate::once::DeduplicatedArc;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;
@@ -18,9 +18,9 @@ const CHUNK_MAX: usize = 64;
 
 /// A few entries in order.
 #[derive(Debug, Clone)]
-struct Chunk<K, V>(Vec<(K, Arc<V>)>);
+struct CowMapChunk<K, V>(Vec<(K, Arc<V>)>);
 
-impl<K, V> Deref for Chunk<K, V> {
+impl<K, V> Deref for CowMapChunk<K, V> {
     type Target = Vec<(K, Arc<V>)>;
 
     fn deref(&self) -> &Vec<(K, Arc<V>)> {
@@ -28,67 +28,67 @@ impl<K, V> Deref for Chunk<K, V> {
     }
 }
 
-impl<K, V> DerefMut for Chunk<K, V> {
+impl<K, V> DerefMut for CowMapChunk<K, V> {
     fn deref_mut(&mut self) -> &mut Vec<(K, Arc<V>)> {
         &mut self.0
     }
 }
 
-impl<K: Serialize, V: Serialize> Serialize for Chunk<K, V> {
+impl<K: Serialize, V: Serialize> Serialize for CowMapChunk<K, V> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(self.iter().map(|(key, value)| (key, Deduplicated(value))))
+        to.collect_seq(self.iter().map(|(key, value)| (key, DeduplicatedArc(value))))
     }
 }
 
-impl<'de, K, V> Deserialize<'de> for Chunk<K, V>
+impl<'de, K, V> Deserialize<'de> for CowMapChunk<K, V>
 where
     K: Deserialize<'de>,
     V: Deserialize<'de> + Any + Send + Sync,
 {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Chunk<K, V>, D::Error> {
-        let entries = Vec::<(K, Deduplicated<Arc<V>>)>::deserialize(from)?;
-        Ok(Chunk(entries.into_iter().map(|(key, once)| (key, once.0)).collect()))
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<CowMapChunk<K, V>, D::Error> {
+        let entries = Vec::<(K, DeduplicatedArc<Arc<V>>)>::deserialize(from)?;
+        Ok(CowMapChunk(entries.into_iter().map(|(key, once)| (key, once.0)).collect()))
     }
 }
 
 /// A sorted map whose clones share their unchanged chunks.
 #[derive(Debug, Clone)]
-pub(super) struct SharedMap<K, V> {
-    chunks: Vec<Arc<Chunk<K, V>>>,
+pub(super) struct CowMap<K, V> {
+    chunks: Vec<Arc<CowMapChunk<K, V>>>,
     len: usize,
 }
 
-impl<K, V> Default for SharedMap<K, V> {
-    fn default() -> SharedMap<K, V> {
-        SharedMap { chunks: Vec::new(), len: 0 }
+impl<K, V> Default for CowMap<K, V> {
+    fn default() -> CowMap<K, V> {
+        CowMap { chunks: Vec::new(), len: 0 }
     }
 }
 
-impl<K: Serialize, V: Serialize> Serialize for SharedMap<K, V> {
+impl<K: Serialize, V: Serialize> Serialize for CowMap<K, V> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(self.chunks.iter().map(Deduplicated))
+        to.collect_seq(self.chunks.iter().map(DeduplicatedArc))
     }
 }
 
-impl<'de, K, V> Deserialize<'de> for SharedMap<K, V>
+impl<'de, K, V> Deserialize<'de> for CowMap<K, V>
 where
     K: Deserialize<'de> + Ord + Any + Send + Sync,
     V: Deserialize<'de> + Any + Send + Sync,
 {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<SharedMap<K, V>, D::Error> {
-        let chunks: Vec<Arc<Chunk<K, V>>> =
-            Vec::<Deduplicated<_>>::deserialize(from)?.into_iter().map(|once| once.0).collect();
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<CowMap<K, V>, D::Error> {
+        let chunks: Vec<Arc<CowMapChunk<K, V>>> =
+            Vec::<DeduplicatedArc<_>>::deserialize(from)?.into_iter().map(|once| once.0).collect();
         let is_valid = chunks.iter().all(|chunk| !chunk.is_empty());
         let is_sorted = chunks.iter().flat_map(|chunk| chunk.iter()).is_sorted_by(|(one, _), (next, _)| one < next);
         if !is_valid || !is_sorted {
             return Err(D::Error::custom("entries that are not in order"));
         }
         let len = chunks.iter().map(|chunk| chunk.len()).sum();
-        Ok(SharedMap { chunks, len })
+        Ok(CowMap { chunks, len })
     }
 }
 
-impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
+impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     /// How many entries there are.
     pub(super) fn len(&self) -> usize {
         self.len
@@ -139,7 +139,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     /// Adds an entry, or replaces it.
     pub(super) fn insert(&mut self, key: K, value: V) {
         if self.chunks.is_empty() {
-            self.chunks.push(Arc::new(Chunk(vec![(key, Arc::new(value))])));
+            self.chunks.push(Arc::new(CowMapChunk(vec![(key, Arc::new(value))])));
             self.len = 1;
             return;
         }
@@ -152,7 +152,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
                 self.len += 1;
                 if chunk.len() > CHUNK_MAX {
                     let upper = chunk.split_off(CHUNK_MAX / 2);
-                    self.chunks.insert(at + 1, Arc::new(Chunk(upper)));
+                    self.chunks.insert(at + 1, Arc::new(CowMapChunk(upper)));
                 }
             }
         }
@@ -195,11 +195,11 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     }
 
     /// Its size in memory, without the data that it shares with another. `bytes_of` returns the size of a value.
-    pub(super) fn unshared_bytes(&self, other: &SharedMap<K, V>, bytes_of: impl Fn(&V) -> usize) -> usize {
-        let mut theirs: Vec<*const Chunk<K, V>> = other.chunks.iter().map(Arc::as_ptr).collect();
+    pub(super) fn unshared_bytes(&self, other: &CowMap<K, V>, bytes_of: impl Fn(&V) -> usize) -> usize {
+        let mut theirs: Vec<*const CowMapChunk<K, V>> = other.chunks.iter().map(Arc::as_ptr).collect();
         theirs.sort();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
-        let of_chunk = |chunk: &Arc<Chunk<K, V>>| {
+        let of_chunk = |chunk: &Arc<CowMapChunk<K, V>>| {
             let is_own =
                 |(key, value): &&(K, Arc<V>)| !other.shared(key).is_some_and(|known| Arc::ptr_eq(known, value));
             let values: usize = chunk.iter().filter(is_own).map(|(_, value)| 16 + bytes_of(value)).sum();
@@ -218,11 +218,11 @@ mod tests {
     #[test]
     fn it_agrees_with_a_map_and_its_copies_stay_as_they_were() {
         let mut rng = Prng::new(11);
-        let (mut shared, mut model) = (SharedMap::default(), BTreeMap::new());
+        let (mut shared, mut model) = (CowMap::default(), BTreeMap::new());
         let mut copies = Vec::new();
         for step in 0..6_000_u64 {
-            let key = rng.below(900);
-            match rng.below(5) {
+            let key = rng.next_below(900);
+            match rng.next_below(5) {
                 0 => assert_eq!(shared.remove(&key).as_deref(), model.remove(&key).as_ref()),
                 1 | 2 => {
                     if let Some(value) = shared.get_mut(&key) {
@@ -249,7 +249,7 @@ mod tests {
 
     #[test]
     fn what_did_not_change_costs_a_copy_nothing() {
-        let mut shared: SharedMap<u32, u64> = SharedMap::default();
+        let mut shared: CowMap<u32, u64> = CowMap::default();
         (0..10_000).for_each(|key| shared.insert(key, 0));
         let before = shared.clone();
         let pointers = before.unshared_bytes(&shared, |_| 1_000);
@@ -257,6 +257,6 @@ mod tests {
         *shared.get_mut(&5_000).expect("it is there") += 1;
         let changed = shared.unshared_bytes(&before, |_| 1_000);
         assert!((1_000..pointers + 4_000).contains(&changed), "one value and one chunk of pointers: {changed}");
-        assert!(shared.unshared_bytes(&SharedMap::default(), |_| 1_000) > 10_000_000);
+        assert!(shared.unshared_bytes(&CowMap::default(), |_| 1_000) > 10_000_000);
     }
 }

@@ -1,8 +1,8 @@
 //! Stores the state that brokers report.
 //!
-//! Not here: events ([`Observer::apply_event`]), and the resulting state of the cluster (`settle`).
+//! Not here: events ([`Observer::apply_event`]), and the resulting state of the cluster (`Observer::refresh_brokers`).
 
-use super::{Observer, ObserverGroupContext};
+use super::{Observer, ObserverGroupSource};
 use kafkarium_engine::observe::BrokerSnapshot;
 
 impl Observer {
@@ -11,7 +11,7 @@ impl Observer {
         self.apply_snapshots(std::slice::from_ref(snapshot));
     }
 
-    /// Takes in the snapshots of several brokers of the same time, and then updates the state of partitions once.
+    /// Applies the snapshots of several brokers of the same time, and then updates the state of partitions once.
     pub fn apply_snapshots(&mut self, snapshots: &[BrokerSnapshot]) {
         let applied: Vec<&BrokerSnapshot> =
             snapshots.iter().filter(|snapshot| self.apply_broker_snapshot(snapshot)).collect();
@@ -20,7 +20,7 @@ impl Observer {
         }
         self.refresh_brokers();
         let Observer { partitions, liveness, offsets_reported_at, coordinated, groups, .. } = self;
-        let context = ObserverGroupContext {
+        let context = ObserverGroupSource {
             offsets_reported_at: offsets_reported_at.as_ref(),
             partitions,
             liveness,
@@ -38,7 +38,7 @@ impl Observer {
         }
     }
 
-    /// Takes in the snapshot of a broker. False if it does not count.
+    /// Applies the snapshot of a broker. False if it does not count.
     fn apply_broker_snapshot(&mut self, snapshot: &BrokerSnapshot) -> bool {
         self.progress += 1;
         let id = snapshot.broker;

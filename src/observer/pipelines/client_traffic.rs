@@ -6,9 +6,9 @@
 //!
 //! Not here: how clients become applications (`graph`).
 
-use crate::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
-use crate::meter::{RateMeter, SampleRing};
-use crate::view::ClockReading;
+use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TrafficDirection, TransferCounts};
+use crate::meter::{RateMeter, TimeSeriesRing};
+use crate::view::ClusterTime;
 pub use crate::view::LocalProcess;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -28,7 +28,7 @@ const SAMPLES: usize = 60;
 
 /// Identifies a client.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
-pub struct ClientKey {
+pub struct ObservedClientKey {
     pub client_id: Arc<str>,
     /// Its address, as coordinators write it: `/127.0.0.1`.
     pub host: Arc<str>,
@@ -47,7 +47,7 @@ pub struct ObservedClient {
     /// The time of its last report.
     pub seen_ms: u64,
     /// The topics that it writes and reads.
-    pub streams: BTreeMap<(TopicId, TrafficDirection), TopicTraffic>,
+    pub streams: BTreeMap<(TopicId, TrafficDirection), ClientTopicTraffic>,
     /// The time of the longest pause between a response with records and the next fetch, and its length.
     pause: Option<(u64, u64)>,
     /// The time of the longest throttling because of a quota, and its length.
@@ -63,30 +63,31 @@ pub struct ObservedClient {
 
 /// The traffic between a client and a topic.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct TopicTraffic {
+pub struct ClientTopicTraffic {
     records: u64,
     bytes: u64,
     records_rate: RateMeter,
     bytes_rate: RateMeter,
-    history: SampleRing<u64>,
+    #[serde(rename = "history")]
+    rate_history: TimeSeriesRing<u64>,
     /// The last two times at which records passed, each with the timestamp of one of them in milliseconds since 1970 UTC; the newest last.
     marks: [Option<(u64, i64)>; 2],
 }
 
-impl Default for TopicTraffic {
-    fn default() -> TopicTraffic {
-        TopicTraffic {
+impl Default for ClientTopicTraffic {
+    fn default() -> ClientTopicTraffic {
+        ClientTopicTraffic {
             records: 0,
             bytes: 0,
             records_rate: RateMeter::default(),
             bytes_rate: RateMeter::default(),
-            history: SampleRing::new(SAMPLE_MS, SAMPLES),
+            rate_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             marks: [None; 2],
         }
     }
 }
 
-impl TopicTraffic {
+impl ClientTopicTraffic {
     /// Records a second.
     pub fn records_per_s(&self) -> u64 {
         self.records_rate.per_second()
@@ -103,9 +104,9 @@ impl TopicTraffic {
     }
 
     /// Records a second over the last minute, the newest last.
-    pub fn history(&self, samples: usize) -> Vec<u64> {
+    pub fn rate_history(&self, samples: usize) -> Vec<u64> {
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
-        self.history.columns(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
+        self.rate_history.downsample(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
     }
 
     /// When the last records passed.
@@ -122,20 +123,20 @@ impl TopicTraffic {
         self.records += flow.records;
         self.bytes += flow.bytes;
         if let Some(at) = flow.at {
-            self.marks = [self.marks[1], Some((at.as_millis(), flow.stamped_ms))];
+            self.marks = [self.marks[1], Some((at.as_millis(), flow.timestamp_ms))];
         }
     }
 
     fn is_idle(&self) -> bool {
         self.records_rate.is_unchanged(self.records)
             && self.bytes_rate.is_unchanged(self.bytes)
-            && self.history.is_all(0)
+            && self.rate_history.all_equal(0)
     }
 
     fn sample(&mut self, at_ms: u64) {
         self.records_rate.record(at_ms, self.records);
         self.bytes_rate.record(at_ms, self.bytes);
-        self.history.push(at_ms, self.records_rate.per_second());
+        self.rate_history.push(at_ms, self.records_rate.per_second());
     }
 }
 
@@ -155,8 +156,8 @@ impl ObservedClient {
         self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)
     }
 
-    fn apply_counts(&mut self, counts: &ConnectionReport, at_ms: u64) {
-        let ClientIdentity { software, group, .. } = &*counts.identity;
+    fn apply_counts(&mut self, counts: &ConnectionTrafficReport, at_ms: u64) {
+        let ConnectionIdentity { software, group, .. } = &*counts.identity;
         self.seen_ms = at_ms;
         if !software.is_empty() {
             self.software = Arc::clone(software);
@@ -167,7 +168,7 @@ impl ObservedClient {
         for (key, flow) in &counts.flows {
             let stream = self.streams.entry(*key).or_insert_with(|| {
                 // The records of the first report passed before it.
-                let mut new = TopicTraffic::default();
+                let mut new = ClientTopicTraffic::default();
                 new.sample(at_ms);
                 new
             });
@@ -196,32 +197,32 @@ fn keep_longest(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
 
 /// The clients that write and read each topic, with their rates.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct ClientTraffic {
+pub struct ObservedClients {
     #[serde(with = "crate::once::values")]
-    clients: BTreeMap<ClientKey, Arc<ObservedClient>>,
+    clients: BTreeMap<ObservedClientKey, Arc<ObservedClient>>,
     /// Since when clients are counted without a gap, and until when.
     counted: Option<(u64, u64)>,
 }
 
-impl ClientTraffic {
-    /// Takes in the brokers' counts since the last call. `process_of` finds the process of a connection.
+impl ObservedClients {
+    /// Applies the brokers' counts since the last call. `process_of` finds the process of a connection.
     pub fn apply_counts(
         &mut self,
-        connections: &[ConnectionReport],
+        connections: &[ConnectionTrafficReport],
         process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
-        moment: &ClockReading,
+        moment: &ClusterTime,
     ) {
         let at_ms = moment.at_ms;
         let is_gap = self.counted.is_none_or(|(_, until_ms)| until_ms + GAP_MS < at_ms || until_ms > at_ms);
         let since_ms = if is_gap { at_ms } else { self.counted.map_or(at_ms, |(since_ms, _)| since_ms) };
         self.counted = Some((since_ms, at_ms));
         for counts in connections {
-            let ClientIdentity { client_id, host, transactional_id, group, .. } = &*counts.identity;
+            let ConnectionIdentity { client_id, host, transactional_id, group, .. } = &*counts.identity;
             let has_measured = counts.measured.is_some() || !counts.read_replicas.is_empty();
             if counts.flows.is_empty() && group.is_empty() && transactional_id.is_empty() && !has_measured {
                 continue;
             }
-            let key = ClientKey {
+            let key = ObservedClientKey {
                 client_id: Arc::clone(client_id),
                 host: host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}"))),
                 process: process_of(counts.connection),
@@ -230,7 +231,9 @@ impl ClientTraffic {
             Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
         }
         self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
-        for client in self.clients.values_mut().filter(|client| !client.streams.values().all(TopicTraffic::is_idle)) {
+        for client in
+            self.clients.values_mut().filter(|client| !client.streams.values().all(ClientTopicTraffic::is_idle))
+        {
             for stream in Arc::make_mut(client).streams.values_mut() {
                 if is_gap {
                     // The records of the gap would count as if they had passed now.
@@ -248,7 +251,7 @@ impl ClientTraffic {
     }
 
     /// Every client.
-    pub fn clients(&self) -> impl Iterator<Item = (&ClientKey, &ObservedClient)> {
+    pub fn clients(&self) -> impl Iterator<Item = (&ObservedClientKey, &ObservedClient)> {
         self.clients.iter().map(|(key, client)| (key, &**client))
     }
 
@@ -258,9 +261,13 @@ impl ClientTraffic {
         client_id: &Arc<str>,
         host: &Arc<str>,
     ) -> impl Iterator<Item = &ObservedClient> {
-        let first = ClientKey { client_id: Arc::clone(client_id), host: Arc::clone(host), ..ClientKey::default() };
-        let is_it = |key: &ClientKey| (&key.client_id, &key.host) == (client_id, host);
-        self.clients.range(first..).take_while(move |(key, _)| is_it(key)).map(|(_, client)| &**client)
+        let first = ObservedClientKey {
+            client_id: Arc::clone(client_id),
+            host: Arc::clone(host),
+            ..ObservedClientKey::default()
+        };
+        let is_match = |key: &ObservedClientKey| (&key.client_id, &key.host) == (client_id, host);
+        self.clients.range(first..).take_while(move |(key, _)| is_match(key)).map(|(_, client)| &**client)
     }
 
     /// The metrics of the clients with a client id and host. They can report them over any of their connections.
@@ -280,16 +287,18 @@ impl ClientTraffic {
     }
 
     /// Their approximate size in memory, without the data that they share with others.
-    pub(crate) fn unshared_bytes(&self, other: &ClientTraffic) -> usize {
-        let is_own = |(key, client): &(&ClientKey, &Arc<ObservedClient>)| {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedClients) -> usize {
+        let is_own = |(key, client): &(&ObservedClientKey, &Arc<ObservedClient>)| {
             !other.clients.get(*key).is_some_and(|other| Arc::ptr_eq(other, client))
         };
         let held = |client: &Arc<ObservedClient>| -> usize {
-            let streams =
-                client.streams.values().map(|stream| size_of::<TopicTraffic>() + stream.history.memory_bytes());
+            let streams = client
+                .streams
+                .values()
+                .map(|stream| size_of::<ClientTopicTraffic>() + stream.rate_history.memory_bytes());
             size_of::<ObservedClient>() + streams.sum::<usize>()
         };
         let own: usize = self.clients.iter().filter(is_own).map(|(_, client)| held(client)).sum();
-        own + self.clients.len() * size_of::<(ClientKey, Arc<ObservedClient>)>()
+        own + self.clients.len() * size_of::<(ObservedClientKey, Arc<ObservedClient>)>()
     }
 }

@@ -9,10 +9,15 @@
 //!
 //! Not here: the meaning of names (`names`).
 
-use super::client_traffic::{CLIENT_EXPIRY_MS, ClientKey, ClientTraffic, LocalProcess, ObservedClient, TopicTraffic};
-use super::names::{self, ApplicationName};
+use super::client_traffic::{
+    CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey, ObservedClients,
+};
+use super::names::{self, DetectedApplication};
 use crate::client_counters::TrafficDirection;
-use crate::view::{Application, ApplicationKind, Bottleneck, ClockReading, PipelineEdge, PipelineTopic, Pipelines};
+use crate::view::{
+    ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
+    PipelineTopic,
+};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
@@ -38,7 +43,7 @@ pub struct TopicLag {
 
 /// A group, with the data that pipelines need.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupInput {
+pub struct PipelineGroupInput {
     pub name: Arc<str>,
     /// Its members: client id and host.
     pub members: Vec<(Arc<str>, Arc<str>)>,
@@ -48,9 +53,12 @@ pub struct GroupInput {
     pub waiting: BTreeMap<Arc<str>, TopicLag>,
 }
 
-impl GroupInput {
+impl PipelineGroupInput {
     /// A group as its coordinator reports it.
-    pub fn from_snapshot(snapshot: &GroupSnapshot, high_watermark: impl Fn(&str, i32) -> Option<i64>) -> GroupInput {
+    pub fn from_snapshot(
+        snapshot: &GroupSnapshot,
+        high_watermark: impl Fn(&str, i32) -> Option<i64>,
+    ) -> PipelineGroupInput {
         let behind = |(topic, offsets): (&Arc<str>, &BTreeMap<i32, _>)| {
             let behind = offsets.iter().filter_map(|(partition, committed): (&i32, &CommittedOffset)| {
                 Some(lag(committed.offset, high_watermark(topic, *partition)?))
@@ -61,7 +69,7 @@ impl GroupInput {
         let owned =
             snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
         let subscribed = snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
-        GroupInput {
+        PipelineGroupInput {
             name: Arc::clone(&snapshot.group),
             members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
             topics: owned.chain(subscribed).collect(),
@@ -71,13 +79,13 @@ impl GroupInput {
 }
 
 /// The data that the graph is made from.
-pub struct GraphInput<'a> {
-    pub moment: ClockReading,
+pub struct PipelineGraphInput<'a> {
+    pub moment: ClusterTime,
     /// The observed traffic of clients.
-    pub flows: &'a ClientTraffic,
+    pub flows: &'a ObservedClients,
     /// The topics.
     pub image: &'a MetadataImage,
-    pub groups: &'a [GroupInput],
+    pub groups: &'a [PipelineGroupInput],
     /// The known data of a topic besides its writers and readers; `None`: none.
     pub topic: &'a dyn Fn(&str) -> Option<PipelineTopic>,
     /// How many samples the histories of rates have.
@@ -87,7 +95,7 @@ pub struct GraphInput<'a> {
 /// An application while the graph is built.
 #[derive(Default)]
 struct ApplicationBuilder<'a> {
-    kind: ApplicationKind,
+    kind: ApplicationFramework,
     groups: BTreeSet<Arc<str>>,
     members: usize,
     software: BTreeSet<Arc<str>>,
@@ -95,7 +103,7 @@ struct ApplicationBuilder<'a> {
     guessed: Option<String>,
     reads: BTreeMap<Arc<str>, PipelineEdge>,
     writes: BTreeMap<Arc<str>, PipelineEdge>,
-    given: Vec<(Arc<str>, &'a TopicTraffic)>,
+    inputs: Vec<(Arc<str>, &'a ClientTopicTraffic)>,
     written_ms: BTreeMap<Arc<str>, u64>,
     pause_ms: u64,
     throttle_ms: u64,
@@ -105,24 +113,24 @@ struct ApplicationBuilder<'a> {
 }
 
 /// The application of a client.
-struct ClientOwner {
+struct ClientApplication {
     name: Arc<str>,
-    kind: ApplicationKind,
+    kind: ApplicationFramework,
     guessed: Option<String>,
 }
 
-impl ClientOwner {
-    fn certain(name: &Arc<str>) -> ClientOwner {
-        ClientOwner { name: Arc::clone(name), kind: ApplicationKind::Clients, guessed: None }
+impl ClientApplication {
+    fn certain(name: &Arc<str>) -> ClientApplication {
+        ClientApplication { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_name(named: ApplicationName) -> ClientOwner {
-        ClientOwner { name: Arc::from(named.name), kind: named.kind, guessed: None }
+    fn from_name(named: DetectedApplication) -> ClientApplication {
+        ClientApplication { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
 
-struct GraphBuilder<'a> {
-    input: &'a GraphInput<'a>,
+struct PipelineGraphBuilder<'a> {
+    input: &'a PipelineGraphInput<'a>,
     /// The name of each group's application.
     application_of_group: BTreeMap<Arc<str>, Arc<str>>,
     /// The groups that each process reads for, if there are any.
@@ -133,26 +141,26 @@ struct GraphBuilder<'a> {
     workers: BTreeSet<&'a str>,
     /// The internal topics of Connect's workers and connectors.
     connect_topics: BTreeSet<Arc<str>>,
-    drafts: BTreeMap<Arc<str>, ApplicationBuilder<'a>>,
+    applications: BTreeMap<Arc<str>, ApplicationBuilder<'a>>,
 }
 
 /// Builds the graph.
-pub fn build_pipelines(input: &GraphInput) -> Pipelines {
-    let mut builder = GraphBuilder {
+pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
+    let mut builder = PipelineGraphBuilder {
         input,
         application_of_group: BTreeMap::new(),
         of_process: BTreeMap::new(),
         instances: BTreeMap::new(),
         workers: workers(input.flows),
         connect_topics: BTreeSet::new(),
-        drafts: BTreeMap::new(),
+        applications: BTreeMap::new(),
     };
     input.groups.iter().for_each(|group| builder.add_group(group));
     for (key, client) in input.flows.clients() {
         let Some(process) = &key.process else { continue };
         // Other clients can have the client id of a member.
-        let mut groups = builder.groups_of(key, client);
-        groups.retain(|group| builder.reads_for(client, group) && !builder.is_named(group));
+        let mut groups = builder.client_groups(key, client);
+        groups.retain(|group| builder.reads_for_group(client, group) && !builder.has_named_producers(group));
         builder.of_process.entry(process.pid).or_default().append(&mut groups);
     }
     for (key, client) in input.flows.clients() {
@@ -163,7 +171,7 @@ pub fn build_pipelines(input: &GraphInput) -> Pipelines {
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
-fn workers(flows: &ClientTraffic) -> BTreeSet<&str> {
+fn workers(flows: &ObservedClients) -> BTreeSet<&str> {
     let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (worker, what) in flows.clients().filter_map(|(key, _)| names::connect_worker(&key.client_id)) {
         internal.entry(worker).or_default().insert(what);
@@ -173,14 +181,14 @@ fn workers(flows: &ClientTraffic) -> BTreeSet<&str> {
     internal.into_iter().filter(|(_, internal)| is_complete(internal)).map(|(worker, _)| worker).collect()
 }
 
-impl<'a> GraphBuilder<'a> {
-    fn topic(&self, id: TopicId) -> Option<Arc<str>> {
+impl<'a> PipelineGraphBuilder<'a> {
+    fn topic_name(&self, id: TopicId) -> Option<Arc<str>> {
         let topic = self.input.image.topics.get(&id)?;
         // Internal topics are not part of pipelines.
         (!topic.name.starts_with("__")).then(|| Arc::from(topic.name.as_str()))
     }
 
-    fn add_group(&mut self, group: &'a GroupInput) {
+    fn add_group(&mut self, group: &'a PipelineGroupInput) {
         let of_flows = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
         let of_flows: Vec<&str> = of_flows.map(|(key, _)| &*key.client_id).collect();
         if group.members.is_empty() && of_flows.is_empty() {
@@ -189,17 +197,16 @@ impl<'a> GraphBuilder<'a> {
         let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(of_flows);
         let mut named = names::application_of_group(&group.name, ids.clone());
         if group.members.is_empty() && ids.clone().all(|id| names::is_flink_subtask(id, &group.name)) {
-            named.kind = ApplicationKind::Flink;
+            named.kind = ApplicationFramework::Flink;
         }
-        let ApplicationName { name, kind } = named;
+        let DetectedApplication { name, kind } = named;
         let name: Arc<str> = Arc::from(name);
         let instances = ids.filter_map(names::streams_instance).map(|instance| (instance, Arc::clone(&name)));
         self.instances.extend(instances);
         self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
-        let is_there =
-            |topic: &&Arc<str>| !topic.starts_with("__") && self.input.image.topic_ids.contains_key(&***topic);
-        let topics: Vec<Arc<str>> = group.topics.iter().filter(is_there).cloned().collect();
-        let draft = self.drafts.entry(name).or_default();
+        let exists = |topic: &&Arc<str>| !topic.starts_with("__") && self.input.image.topic_ids.contains_key(&***topic);
+        let topics: Vec<Arc<str>> = group.topics.iter().filter(exists).cloned().collect();
+        let draft = self.applications.entry(name).or_default();
         draft.kind = kind;
         draft.groups.insert(Arc::clone(&group.name));
         draft.members += group.members.len();
@@ -217,7 +224,7 @@ impl<'a> GraphBuilder<'a> {
     /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's readers do.
     fn add_memberless_lag(&mut self) {
         for group in self.input.groups.iter().filter(|group| group.members.is_empty()) {
-            let draft = self.application_of_group.get(&group.name).and_then(|name| self.drafts.get_mut(name));
+            let draft = self.application_of_group.get(&group.name).and_then(|name| self.applications.get_mut(name));
             for edge in draft.into_iter().flat_map(|draft| draft.reads.values_mut()) {
                 let waiting = group.waiting.get(&edge.topic).copied().unwrap_or_default();
                 edge.waits = edge.waits.or(waiting.records);
@@ -227,28 +234,28 @@ impl<'a> GraphBuilder<'a> {
     }
 
     /// Whether the producers of a group's application have known names: then others in its process are not part of it.
-    fn is_named(&self, group: &Arc<str>) -> bool {
-        let draft = self.application_of_group.get(group).and_then(|name| self.drafts.get(name));
-        draft.is_some_and(|draft| draft.kind == ApplicationKind::Streams)
+    fn has_named_producers(&self, group: &Arc<str>) -> bool {
+        let draft = self.application_of_group.get(group).and_then(|name| self.applications.get(name));
+        draft.is_some_and(|draft| draft.kind == ApplicationFramework::Streams)
     }
 
     /// Whether a client names a group in its requests, or reads one of the group's topics.
-    fn reads_for(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
+    fn reads_for_group(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
         let group = self.input.groups.iter().find(|group| group.name == *name);
         let reads = client
             .streams
             .keys()
             .filter(|(_, direction)| *direction == TrafficDirection::Reads)
-            .filter_map(|(id, _)| self.topic(*id));
+            .filter_map(|(id, _)| self.topic_name(*id));
         client.groups.contains(name)
             || reads.into_iter().any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
     }
 
     /// The groups that a client names, or may belong to by its client id and address.
-    fn groups_of(&self, key: &ClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
+    fn client_groups(&self, key: &ObservedClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
         let known = client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
         let known: BTreeSet<Arc<str>> = known.cloned().collect();
-        let is_member = |group: &&GroupInput| {
+        let is_member = |group: &&PipelineGroupInput| {
             group.members.iter().any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
         };
         // On connections to other brokers than the coordinator it does not name its group.
@@ -256,20 +263,20 @@ impl<'a> GraphBuilder<'a> {
         if key.transactional_id.is_empty() { known.into_iter().chain(by_name).collect() } else { known }
     }
 
-    fn add_client(&mut self, key: &'a ClientKey, client: &'a ObservedClient) {
-        let groups = self.groups_of(key, client);
+    fn add_client(&mut self, key: &'a ObservedClientKey, client: &'a ObservedClient) {
+        let groups = self.client_groups(key, client);
         for ((id, direction), stream) in &client.streams {
-            let Some(topic) = self.topic(*id) else { continue };
+            let Some(topic) = self.topic_name(*id) else { continue };
             if self.worker_of(key).is_some() {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
-            let is_lately =
+            let is_recent =
                 stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
-                TrafficDirection::Writes if is_lately => {
+                TrafficDirection::Writes if is_recent => {
                     let owner = self.writer_owner(key, client, &groups);
                     let samples = self.input.samples;
-                    self.builder_for(owner, key, client).write(&topic, stream, samples);
+                    self.builder_for(owner, key, client).add_write(&topic, stream, samples);
                 }
                 TrafficDirection::Writes => {}
                 TrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
@@ -280,11 +287,11 @@ impl<'a> GraphBuilder<'a> {
     /// Adds the reads of a client to the edges of its groups, or to an edge of its own.
     fn add_reads(
         &mut self,
-        key: &'a ClientKey,
+        key: &'a ObservedClientKey,
         client: &'a ObservedClient,
         groups: &BTreeSet<Arc<str>>,
         topic: &Arc<str>,
-        stream: &'a TopicTraffic,
+        stream: &'a ClientTopicTraffic,
     ) {
         let reads = |name: &&Arc<str>| {
             let group = self.input.groups.iter().find(|group| group.name == **name);
@@ -296,40 +303,51 @@ impl<'a> GraphBuilder<'a> {
         }
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
-            let owner = ClientOwner::certain(&self.application_of_group[group]);
-            self.builder_for(owner, key, client).read(topic, stream, share, samples);
+            let owner = ClientApplication::certain(&self.application_of_group[group]);
+            self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
-        if readers.is_empty() && !names::is_observer(&key.client_id) {
+        if readers.is_empty() && !names::is_observer_client(&key.client_id) {
             let owner = self.owner_by_name(key, client);
-            self.builder_for(owner, key, client).read(topic, stream, 1, samples);
+            self.builder_for(owner, key, client).add_read(topic, stream, 1, samples);
         }
     }
 
     /// The worker of Kafka Connect that a client belongs to.
-    fn worker_of(&self, key: &'a ClientKey) -> Option<&'a str> {
+    fn worker_of(&self, key: &'a ObservedClientKey) -> Option<&'a str> {
         let (worker, _) = names::connect_worker(&key.client_id)?;
         self.workers.contains(worker).then_some(worker)
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn owner_by_framework(&self, key: &'a ClientKey) -> Option<ClientOwner> {
+    fn owner_by_framework(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
-                return Some(ClientOwner { kind: ApplicationKind::Streams, ..ClientOwner::certain(&name) });
+                return Some(ClientApplication {
+                    kind: ApplicationFramework::Streams,
+                    ..ClientApplication::certain(&name)
+                });
             }
         }
         if let Some(worker) = self.worker_of(key) {
-            return Some(ClientOwner { kind: ApplicationKind::Connect, ..ClientOwner::certain(&Arc::from(worker)) });
+            return Some(ClientApplication {
+                kind: ApplicationFramework::Connect,
+                ..ClientApplication::certain(&Arc::from(worker))
+            });
         }
-        names::application_of_client(&key.client_id).map(ClientOwner::from_name)
+        names::application_of_client(&key.client_id).map(ClientApplication::from_name)
     }
 
     /// The application of a client that writes.
-    fn writer_owner(&self, key: &'a ClientKey, client: &ObservedClient, groups: &BTreeSet<Arc<str>>) -> ClientOwner {
-        let named = self
-            .owner_by_framework(key)
-            .or_else(|| names::application_of_transactional_id(&key.transactional_id).map(ClientOwner::from_name));
+    fn writer_owner(
+        &self,
+        key: &'a ObservedClientKey,
+        client: &ObservedClient,
+        groups: &BTreeSet<Arc<str>>,
+    ) -> ClientApplication {
+        let named = self.owner_by_framework(key).or_else(|| {
+            names::application_of_transactional_id(&key.transactional_id).map(ClientApplication::from_name)
+        });
         if let Some(owner) = named {
             return owner;
         }
@@ -338,25 +356,25 @@ impl<'a> GraphBuilder<'a> {
             _ => None,
         };
         // A transactional producer that commits offsets of a group belongs to it. A shared client id alone may belong to another program.
-        let read_for = groups.iter().filter(|group| self.reads_for(client, group)).cloned().collect();
+        let read_for = groups.iter().filter(|group| self.reads_for_group(client, group)).cloned().collect();
         if let Some(name) =
-            only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared(&key.client_id))
+            only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
-            return ClientOwner::certain(&name);
+            return ClientApplication::certain(&name);
         }
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
-            Some((process, name)) => ClientOwner {
+            Some((process, name)) => ClientApplication {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
-                ..ClientOwner::certain(&name)
+                ..ClientApplication::certain(&name)
             },
             None => self.owner_by_name(key, client),
         }
     }
 
     /// The application of a client that only its name identifies.
-    fn owner_by_name(&self, key: &'a ClientKey, client: &ObservedClient) -> ClientOwner {
+    fn owner_by_name(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
         if let Some(owner) = self.owner_by_framework(key) {
             return owner;
         }
@@ -364,27 +382,30 @@ impl<'a> GraphBuilder<'a> {
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return ClientOwner::certain(&Arc::from(names::strip_counters(&key.transactional_id)));
+            return ClientApplication::certain(&Arc::from(names::strip_counters(&key.transactional_id)));
         }
-        let Some(default) = default else { return ClientOwner::certain(&key.client_id) };
+        let Some(default) = default else { return ClientApplication::certain(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
             None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
             None if default.is_empty() => Arc::from("unnamed"),
             None => Arc::from(default),
         };
-        ClientOwner { guessed: Some("its clients have no name of their own".to_owned()), ..ClientOwner::certain(&name) }
+        ClientApplication {
+            guessed: Some("its clients have no name of their own".to_owned()),
+            ..ClientApplication::certain(&name)
+        }
     }
 
     fn builder_for(
         &mut self,
-        owner: ClientOwner,
-        key: &ClientKey,
+        owner: ClientApplication,
+        key: &ObservedClientKey,
         client: &ObservedClient,
     ) -> &mut ApplicationBuilder<'a> {
         let measured = self.input.flows.client_metrics(&key.client_id, &key.host);
-        let draft = self.drafts.entry(owner.name).or_default();
-        if owner.kind != ApplicationKind::Clients {
+        let draft = self.applications.entry(owner.name).or_default();
+        if owner.kind != ApplicationFramework::Clients {
             draft.kind = owner.kind;
         }
         draft.guessed = draft.guessed.take().or(owner.guessed);
@@ -400,11 +421,13 @@ impl<'a> GraphBuilder<'a> {
         draft
     }
 
-    fn finish(self) -> Pipelines {
+    fn finish(self) -> PipelineGraph {
         let input = self.input;
         let internal = self.connect_topics;
-        let drafts = self.drafts.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
-        let mut applications: Vec<Application> = drafts.map(|(name, draft)| draft.finish(name, input)).collect();
+        let drafts =
+            self.applications.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
+        let mut applications: Vec<PipelineApplication> =
+            drafts.map(|(name, draft)| draft.finish(name, input)).collect();
         let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
         let mut users: BTreeMap<Arc<str>, (BTreeSet<usize>, BTreeSet<usize>)> = BTreeMap::new();
         for (number, one) in applications.iter().enumerate() {
@@ -426,10 +449,11 @@ impl<'a> GraphBuilder<'a> {
                 users.entry(Arc::clone(&edge.topic)).or_default().1.insert(number);
             }
         }
-        let is_own = |one: &Application, topic: &Arc<str>| {
+        let is_own = |one: &PipelineApplication, topic: &Arc<str>| {
             let Some((writers, readers)) = users.get(topic) else { return false };
             // Changelog topics are read only to restore state.
-            let is_state = one.kind == ApplicationKind::Streams && names::is_streams_internal_topic(topic, &one.name);
+            let is_state =
+                one.kind == ApplicationFramework::Streams && names::is_streams_internal_topic(topic, &one.name);
             let is_alone = writers.len() == 1 && (writers == readers || is_state && readers.is_empty());
             is_alone || internal.contains(topic)
         };
@@ -440,30 +464,30 @@ impl<'a> GraphBuilder<'a> {
             one.reads.iter_mut().chain(&mut one.writes).for_each(|edge| edge.own = own.contains(&edge.topic));
         }
         let topics: Vec<PipelineTopic> = topics.into_values().collect();
-        Pipelines { bottleneck: find_bottleneck(&applications, &topics), applications, topics }
+        PipelineGraph { bottleneck: find_bottleneck(&applications, &topics), applications, topics }
     }
 }
 
 impl<'a> ApplicationBuilder<'a> {
-    fn read(&mut self, topic: &Arc<str>, stream: &'a TopicTraffic, share: u64, samples: usize) {
+    fn add_read(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, share: u64, samples: usize) {
         add_to_edge(&mut self.reads, topic, stream, share);
         add_history(&mut self.histories[0], stream, share, samples);
-        self.given.push((Arc::clone(topic), stream));
+        self.inputs.push((Arc::clone(topic), stream));
     }
 
-    fn write(&mut self, topic: &Arc<str>, stream: &'a TopicTraffic, samples: usize) {
+    fn add_write(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, samples: usize) {
         add_to_edge(&mut self.writes, topic, stream, 1);
         add_history(&mut self.histories[1], stream, 1, samples);
         let written_ms = self.written_ms.entry(Arc::clone(topic)).or_default();
         *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
     }
 
-    fn finish(self, name: Arc<str>, input: &GraphInput) -> Application {
-        let ApplicationBuilder { given, written_ms, .. } = self;
+    fn finish(self, name: Arc<str>, input: &PipelineGraphInput) -> PipelineApplication {
+        let ApplicationBuilder { inputs, written_ms, .. } = self;
         let is_counted = input.flows.counted_since_ms().is_some();
         let read = |edge: PipelineEdge| {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
-            let of_topic = given.iter().filter(|(topic, _)| *topic == edge.topic);
+            let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
             let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
             PipelineEdge {
                 records_per_s: rate,
@@ -474,11 +498,14 @@ impl<'a> ApplicationBuilder<'a> {
         let written = |edge: PipelineEdge| {
             // The last written record was made from the last record that was read before it.
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
-            let last = given.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
-            PipelineEdge { age_ms: last.and_then(|(_, stamped_ms)| age_ms(input.moment, at_ms, stamped_ms)), ..edge }
+            let last = inputs.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
+            PipelineEdge {
+                age_ms: last.and_then(|(_, timestamp_ms)| age_ms(input.moment, at_ms, timestamp_ms)),
+                ..edge
+            }
         };
         let [reads, writes] = self.histories;
-        Application {
+        PipelineApplication {
             name,
             history: if reads.is_empty() { writes } else { reads },
             kind: self.kind,
@@ -497,31 +524,36 @@ impl<'a> ApplicationBuilder<'a> {
 }
 
 /// Adds a client's share of a stream to an edge.
-fn add_to_edge(edges: &mut BTreeMap<Arc<str>, PipelineEdge>, topic: &Arc<str>, stream: &TopicTraffic, share: u64) {
+fn add_to_edge(
+    edges: &mut BTreeMap<Arc<str>, PipelineEdge>,
+    topic: &Arc<str>,
+    stream: &ClientTopicTraffic,
+    share: u64,
+) {
     let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
     let edge = edges.entry(Arc::clone(topic)).or_insert_with(new);
     *edge.records_per_s.get_or_insert(0) += stream.records_per_s() / share;
     *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
 }
 
-fn add_history(history: &mut Vec<u64>, stream: &TopicTraffic, share: u64, samples: usize) {
+fn add_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, samples: usize) {
     if samples == 0 {
         return;
     }
     history.resize(samples, 0);
-    for (sum, rate) in history.iter_mut().zip(stream.history(samples)) {
+    for (sum, rate) in history.iter_mut().zip(stream.rate_history(samples)) {
         *sum += rate / share;
     }
 }
 
 /// The age of a record at a moment, by its timestamp; `None` if the timestamp is not plausible.
-fn age_ms(now: ClockReading, at_ms: u64, stamped_ms: i64) -> Option<u64> {
+fn age_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
     let wall_ms = now.wall_ms - i64::try_from(now.at_ms.saturating_sub(at_ms)).ok()?;
-    u64::try_from(wall_ms - stamped_ms).ok().filter(|_| stamped_ms > 0)
+    u64::try_from(wall_ms - timestamp_ms).ok().filter(|_| timestamp_ms > 0)
 }
 
 /// The application with the longest delay that reads fewer records than are written.
-fn find_bottleneck(applications: &[Application], topics: &[PipelineTopic]) -> Option<Bottleneck> {
+fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic]) -> Option<PipelineBottleneck> {
     let candidates = applications.iter().flat_map(|one| one.reads.iter().map(move |edge| (one, edge)));
     let found = candidates.filter_map(|(one, edge)| {
         let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
@@ -529,7 +561,7 @@ fn find_bottleneck(applications: &[Application], topics: &[PipelineTopic]) -> Op
         let (waits, takes_per_s) = (edge.waits?, edge.commits_per_s.or(edge.records_per_s)?);
         let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
         let is_slow = takes_per_s * 10 < offered_per_s * 9;
-        let candidate = Bottleneck {
+        let candidate = PipelineBottleneck {
             application: Arc::clone(&one.name),
             topic: Arc::clone(&edge.topic),
             waits,

@@ -1,6 +1,6 @@
 //! Pipelines: the graph of applications and topics, derived from the requests of clients.
 //!
-//! Invariant: a pure function: the same facts give the same graph, in the same order.
+//! Invariant: a pure function: the same input gives the same graph, in the same order.
 //!
 //! Not here: counting (`client_counters`), and drawing.
 
@@ -11,4 +11,4 @@ pub mod record_pairs;
 #[cfg(test)]
 mod tests;
 
-pub use graph::{GraphInput, GroupInput, TopicLag, build_pipelines};
+pub use graph::{PipelineGraphInput, PipelineGroupInput, TopicLag, build_pipelines};

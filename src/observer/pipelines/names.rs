@@ -6,17 +6,17 @@
 //!
 //! Not here: other relations between clients (`graph`).
 
-use crate::view::ApplicationKind;
+use crate::view::ApplicationFramework;
 
 /// An application, as derived from the names of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ApplicationName {
+pub struct DetectedApplication {
     pub name: String,
-    pub kind: ApplicationKind,
+    pub kind: ApplicationFramework,
 }
 
-fn named(name: &str, kind: ApplicationKind) -> Option<ApplicationName> {
-    (!name.is_empty()).then(|| ApplicationName { name: name.to_owned(), kind })
+fn named(name: &str, kind: ApplicationFramework) -> Option<DetectedApplication> {
+    (!name.is_empty()).then(|| DetectedApplication { name: name.to_owned(), kind })
 }
 
 /// The length of a UUID with dashes.
@@ -25,11 +25,11 @@ const UUID_LENGTH: usize = 36;
 fn is_uuid(text: &str) -> bool {
     text.len() == UUID_LENGTH
         && text.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && text.chars().all(|sign| sign == '-' || sign.is_ascii_hexdigit())
+        && text.chars().all(|c| c == '-' || c.is_ascii_hexdigit())
 }
 
 /// `APP` and the text after the UUID in `APP-UUID`, if there is a UUID.
-fn around_uuid(text: &str) -> Option<(&str, &str)> {
+fn split_at_uuid(text: &str) -> Option<(&str, &str)> {
     let dashes = text.match_indices('-').map(|(at, _)| at);
     dashes.into_iter().find_map(|at| {
         let end = at + 1 + UUID_LENGTH;
@@ -40,11 +40,11 @@ fn around_uuid(text: &str) -> Option<(&str, &str)> {
 }
 
 fn is_number(text: &str) -> bool {
-    !text.is_empty() && text.chars().all(|sign| sign.is_ascii_digit())
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_digit())
 }
 
 /// `NAME-0` without its number.
-fn without_number(text: &str) -> &str {
+fn strip_number_suffix(text: &str) -> &str {
     match text.rsplit_once('-') {
         Some((name, number)) if is_number(number) => name,
         _ => text,
@@ -52,18 +52,18 @@ fn without_number(text: &str) -> &str {
 }
 
 /// The application that a client names in its client id.
-pub fn application_of_client(client_id: &str) -> Option<ApplicationName> {
-    if let Some((name, rest)) = around_uuid(client_id)
+pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
+    if let Some((name, rest)) = split_at_uuid(client_id)
         && (streams_instance(client_id).is_some() || rest == "-admin")
     {
-        return named(name, ApplicationKind::Streams);
+        return named(name, ApplicationFramework::Streams);
     }
     if let Some(rest) = client_id.strip_prefix("connector-") {
         let roles = ["producer-", "consumer-", "dlq-producer-", "adminclient-"];
         let task = roles.iter().find_map(|role| rest.strip_prefix(role));
-        return task.and_then(|task| named(without_number(task), ApplicationKind::Connect));
+        return task.and_then(|task| named(strip_number_suffix(task), ApplicationFramework::Connect));
     }
-    client_id.strip_prefix("kafkarium-").and_then(|name| named(name, ApplicationKind::Load))
+    client_id.strip_prefix("kafkarium-").and_then(|name| named(name, ApplicationFramework::Load))
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
@@ -85,35 +85,37 @@ pub fn connect_worker(client_id: &str) -> Option<(&str, &'static str)> {
 }
 
 /// The application that a transactional id names: `APP-UUID-1` of Kafka Streams.
-pub fn application_of_transactional_id(id: &str) -> Option<ApplicationName> {
-    let (name, rest) = around_uuid(id)?;
+pub fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
+    let (name, rest) = split_at_uuid(id)?;
     let number = rest.strip_prefix('-')?;
-    is_number(number).then(|| named(name, ApplicationKind::Streams)).flatten()
+    is_number(number).then(|| named(name, ApplicationFramework::Streams)).flatten()
 }
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
 /// transaction (`enrich-0-112`).
 pub fn strip_counters(id: &str) -> &str {
-    let without_uuid = around_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
-    let shorter = without_number(without_uuid);
+    let without_uuid = split_at_uuid(id).filter(|(_, rest)| rest.is_empty()).map_or(id, |(name, _)| name);
+    let shorter = strip_number_suffix(without_uuid);
     if shorter.len() == id.len() || shorter.is_empty() { id } else { strip_counters(shorter) }
 }
 
 /// The application of a group, by its name and the client ids of its members.
-pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'a str> + Clone) -> ApplicationName {
+pub fn application_of_group<'a>(group: &str, client_ids: impl Iterator<Item = &'a str> + Clone) -> DetectedApplication {
     if let Some(rest) = group.strip_prefix("spark-kafka-source-") {
         // spark-kafka-source-QUERY-HASH-driver-0: each query has its own id.
-        return ApplicationName {
+        return DetectedApplication {
             name: format!("spark-{}", rest.split('-').next().unwrap_or(rest)),
-            kind: ApplicationKind::Spark,
+            kind: ApplicationFramework::Spark,
         };
     }
     let by_clients = client_ids.clone().find_map(application_of_client);
-    let of_kind = |kind| ApplicationName { name: group.to_owned(), kind };
+    let of_kind = |kind| DetectedApplication { name: group.to_owned(), kind };
     match by_clients {
-        Some(found) if found.kind == ApplicationKind::Connect && group == format!("connect-{}", found.name) => found,
-        _ if client_ids.clone().any(|id| streams_instance(id).is_some()) => of_kind(ApplicationKind::Streams),
-        _ => of_kind(ApplicationKind::Clients),
+        Some(found) if found.kind == ApplicationFramework::Connect && group == format!("connect-{}", found.name) => {
+            found
+        }
+        _ if client_ids.clone().any(|id| streams_instance(id).is_some()) => of_kind(ApplicationFramework::Streams),
+        _ => of_kind(ApplicationFramework::Clients),
     }
 }
 
@@ -142,24 +144,24 @@ pub fn default_name(client_id: &str) -> Option<&str> {
     ];
     let is_numbered = |name: &&str| {
         let rest = client_id.strip_prefix(*name).and_then(|rest| rest.strip_prefix('-'));
-        rest.is_some_and(|rest| rest.starts_with(|sign: char| sign.is_ascii_digit()))
+        rest.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
     };
     let numbered = NUMBERED.into_iter().find(is_numbered).map(|name| name.trim_end_matches("-null"));
     numbered.or_else(|| DEFAULTS.contains(&client_id).then_some(client_id))
 }
 
 /// Whether a client id is the default of the client's software, so that it does not identify the client.
-pub fn is_default(client_id: &str) -> bool {
+pub fn is_default_client_id(client_id: &str) -> bool {
     default_name(client_id).is_some()
 }
 
 /// Whether many programs share a client id: it is the default of a software, or that of every command of kafkarium.
-pub fn is_shared(client_id: &str) -> bool {
-    is_default(client_id) || client_id == "kafkarium"
+pub fn is_shared_client_id(client_id: &str) -> bool {
+    is_default_client_id(client_id) || client_id == "kafkarium"
 }
 
 /// Whether a client only observes: the console, or the consumer that reads a load's records for the ledger.
-pub fn is_observer(client_id: &str) -> bool {
+pub fn is_observer_client(client_id: &str) -> bool {
     client_id == "kafkarium" || client_id.starts_with("kafkarium-") && client_id.ends_with("-reader")
 }
 
@@ -169,13 +171,13 @@ mod tests {
 
     const ID: &str = "4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d";
 
-    fn name_and_kind(found: Option<ApplicationName>) -> Option<(String, ApplicationKind)> {
+    fn name_and_kind(found: Option<DetectedApplication>) -> Option<(String, ApplicationFramework)> {
         found.map(|found| (found.name, found.kind))
     }
 
     #[test]
     fn frameworks_name_their_applications() {
-        let streams = |name: &str| Some((name.to_owned(), ApplicationKind::Streams));
+        let streams = |name: &str| Some((name.to_owned(), ApplicationFramework::Streams));
         for role in [
             "StreamThread-1-consumer",
             "StreamThread-12-producer",
@@ -194,12 +196,12 @@ mod tests {
             name_and_kind(application_of_transactional_id(&format!("big-orders-{ID}-3"))),
             streams("big-orders")
         );
-        let connect = Some(("pg-sink".to_owned(), ApplicationKind::Connect));
+        let connect = Some(("pg-sink".to_owned(), ApplicationFramework::Connect));
         assert_eq!(name_and_kind(application_of_client("connector-producer-pg-sink-0")), connect);
         assert_eq!(name_and_kind(application_of_client("connector-consumer-pg-sink-11")), connect);
         assert_eq!(
             name_and_kind(application_of_client("kafkarium-demo")),
-            Some(("demo".to_owned(), ApplicationKind::Load))
+            Some(("demo".to_owned(), ApplicationFramework::Load))
         );
     }
 
@@ -220,14 +222,14 @@ mod tests {
             let found = application_of_group(name, [client].into_iter());
             (found.name, found.kind)
         };
-        assert_eq!(group("connect-pg", "connector-consumer-pg-0"), ("pg".to_owned(), ApplicationKind::Connect));
-        assert_eq!(group("connect-pg", "somebody"), ("connect-pg".to_owned(), ApplicationKind::Clients));
+        assert_eq!(group("connect-pg", "connector-consumer-pg-0"), ("pg".to_owned(), ApplicationFramework::Connect));
+        assert_eq!(group("connect-pg", "somebody"), ("connect-pg".to_owned(), ApplicationFramework::Clients));
         let spark = format!("spark-kafka-source-{ID}--1234-driver-0");
-        assert_eq!(group(&spark, "consumer-1"), ("spark-4c1b2a3d".to_owned(), ApplicationKind::Spark));
+        assert_eq!(group(&spark, "consumer-1"), ("spark-4c1b2a3d".to_owned(), ApplicationFramework::Spark));
     }
 
     #[test]
-    fn clients_of_one_instance_begin_alike() {
+    fn clients_of_one_instance_share_a_prefix() {
         for (id, instance) in [
             ("shop-1-StreamThread-1-consumer", Some("shop-1")),
             ("shop-1-StateUpdater-2-restore-consumer", Some("shop-1")),
@@ -248,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transactional_id_without_what_it_counts() {
+    fn counters_are_stripped_from_transactional_ids() {
         for (id, name) in [
             ("enrich-1", "enrich"),
             ("flink-sums-0-112", "flink-sums"),
@@ -273,12 +275,20 @@ mod tests {
             "kafka-python-2.0.2",
             "kafka-python-producer-1",
         ] {
-            assert!(is_default(name), "{name}");
+            assert!(is_default_client_id(name), "{name}");
         }
         for name in ["orders-app", "producer-billing", "consumer-billing-1", "consumer-null"] {
-            assert!(!is_default(name) && !is_shared(name), "{name}");
+            assert!(!is_default_client_id(name) && !is_shared_client_id(name), "{name}");
         }
-        assert!(is_shared("kafkarium") && is_shared("rdkafka") && !is_shared("kafkarium-demo"));
-        assert!(is_observer("kafkarium") && is_observer("kafkarium-demo-reader") && !is_observer("kafkarium-demo"));
+        assert!(
+            is_shared_client_id("kafkarium")
+                && is_shared_client_id("rdkafka")
+                && !is_shared_client_id("kafkarium-demo")
+        );
+        assert!(
+            is_observer_client("kafkarium")
+                && is_observer_client("kafkarium-demo-reader")
+                && !is_observer_client("kafkarium-demo")
+        );
     }
 }

@@ -6,7 +6,7 @@
 //! Invariants: pure functions. Each output record is shown once, and never paired with a record of another key or
 //! without a key.
 //!
-//! Not here: which records are read (`cluster/execute/tap.rs`).
+//! Not here: which records are read (`cluster/execute/record_sample.rs`).
 
 use kafkarium_command::DisplayRecord;
 use serde::{Deserialize, Serialize};
@@ -52,14 +52,14 @@ impl SampledRecord {
 
 /// An input record of the application, and the output record that was made from it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct RecordPair {
+pub struct InputOutputPair {
     /// The input record; `None` if it is not known.
     pub before: Option<SampledRecord>,
     /// The output record; `None` if there is none.
     pub after: Option<SampledRecord>,
 }
 
-impl RecordPair {
+impl InputOutputPair {
     /// When it passed, by the timestamps of the records.
     fn at_ms(&self) -> i64 {
         self.before.as_ref().or(self.after.as_ref()).map_or(0, |record| record.timestamp)
@@ -68,48 +68,48 @@ impl RecordPair {
 
 /// The last input and output records of an application.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct RecordSample {
+pub struct InputOutputSample {
     pub application: String,
     /// Its input topics.
     pub reads: Vec<String>,
     /// Its output topics.
     pub writes: Vec<String>,
     /// The newest first.
-    pub passages: Vec<RecordPair>,
+    pub passages: Vec<InputOutputPair>,
     /// Notes for the reader, a sentence each.
     pub notes: Vec<String>,
 }
 
 /// The result of [`pair_records`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PairingResult {
+pub struct RecordPairing {
     /// Input records with their output, in no order.
-    pub passages: Vec<RecordPair>,
+    pub pairs: Vec<InputOutputPair>,
     /// Input records between those, without an output.
     pub unpaired: Vec<SampledRecord>,
-    /// How many traits the paired records have in common, in total.
+    /// How many features the paired records have in common, in total.
     pub similarity: usize,
 }
 
-impl PairingResult {
+impl RecordPairing {
     /// The newest pairs, the newest first. Inputs without output are included unless they are the majority: an aggregate has many inputs.
-    pub fn newest(self, max: usize) -> Vec<RecordPair> {
-        let PairingResult { mut passages, unpaired, .. } = self;
-        if unpaired.len() <= passages.len() {
-            passages.extend(unpaired.into_iter().map(|before| RecordPair { before: Some(before), after: None }));
+    pub fn newest(self, max: usize) -> Vec<InputOutputPair> {
+        let RecordPairing { mut pairs, unpaired, .. } = self;
+        if unpaired.len() <= pairs.len() {
+            pairs.extend(unpaired.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }));
         }
-        newest(passages, max)
+        newest(pairs, max)
     }
 }
 
-/// The newest `max` passages, the newest first.
-pub fn newest(mut passages: Vec<RecordPair>, max: usize) -> Vec<RecordPair> {
-    passages.sort_by_key(|record_pair| Reverse(record_pair.at_ms()));
-    passages.truncate(max);
-    passages
+/// The newest `max` pairs, the newest first.
+pub fn newest(mut pairs: Vec<InputOutputPair>, max: usize) -> Vec<InputOutputPair> {
+    pairs.sort_by_key(|record_pair| Reverse(record_pair.at_ms()));
+    pairs.truncate(max);
+    pairs
 }
 
-/// The traits that two records can share: headers, and the value or, of a JSON object, its fields.
+/// The features that two records can share: headers, and the value or, of a JSON object, its fields.
 fn record_features(record: &SampledRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
@@ -121,15 +121,15 @@ fn record_features(record: &SampledRecord) -> BTreeSet<String> {
 }
 
 /// Finds the input record of each output record. `behind_ms`: the age of records when the application reads them.
-pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], behind_ms: i64) -> PairingResult {
+pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], behind_ms: i64) -> RecordPairing {
     let keys: BTreeSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
     read.retain(|record| record.key.is_some());
     read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
     let describe =
         |record: &SampledRecord| record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| record_features(record));
-    let read_traits: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
+    let input_features: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
     let mut used: BTreeSet<usize> = BTreeSet::new();
-    let mut pairs = PairingResult::default();
+    let mut pairs = RecordPairing::default();
     for after in written.iter().filter(|record| record.key.is_some()) {
         let until = |ms: i64| {
             let record_id = (&after.key, after.timestamp.saturating_add(ms));
@@ -142,14 +142,15 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
             read[first..end].partition_point(|record| record.timestamp <= after.timestamp - behind_ms) + first;
         let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)..nearest.saturating_add(COMPARE_WINDOW).min(end);
         let own = record_features(after);
-        let alike =
-            |at: usize| read_traits[at].as_ref().map_or(0, |record_features| own.intersection(record_features).count());
+        let alike = |at: usize| {
+            input_features[at].as_ref().map_or(0, |record_features| own.intersection(record_features).count())
+        };
         let distance = |at: usize| (after.timestamp - behind_ms).abs_diff(read[at].timestamp);
         let found = near.map(|at| (alike(at), Reverse(distance(at)), at)).max();
         let Some((alike, _, at)) = found else { continue };
         used.insert(at);
         pairs.similarity += alike;
-        pairs.passages.push(RecordPair { before: Some(read[at].clone()), after: Some(after.clone()) });
+        pairs.pairs.push(InputOutputPair { before: Some(read[at].clone()), after: Some(after.clone()) });
     }
     // A partition is read in order: a record between two that have an output will not get one any more.
     let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
@@ -175,18 +176,15 @@ mod tests {
         SampledRecord { topic: topic.to_owned(), offset, timestamp, key, ..SampledRecord::default() }
     }
 
-    fn describe(passages: &[RecordPair]) -> Vec<String> {
+    fn describe(pairs: &[InputOutputPair]) -> Vec<String> {
         let one = |record: &Option<SampledRecord>| {
             record.as_ref().map_or_else(|| "-".to_owned(), |record| format!("{}@{}", record.topic, record.offset))
         };
-        passages
-            .iter()
-            .map(|record_pair| format!("{} > {}", one(&record_pair.before), one(&record_pair.after)))
-            .collect()
+        pairs.iter().map(|record_pair| format!("{} > {}", one(&record_pair.before), one(&record_pair.after))).collect()
     }
 
     #[test]
-    fn what_is_written_came_of_the_newest_of_its_key_before_it() {
+    fn an_output_is_paired_with_the_newest_earlier_input_of_its_key() {
         let read = vec![
             record("orders", 0, 100, "a"),
             record("orders", 1, 200, "b"),
@@ -195,7 +193,7 @@ mod tests {
         ];
         let written = [record("big", 0, 150, "a"), record("big", 1, 350, "a"), record("big", 2, 300, "c")];
         let pairs = pair_records(read, &written, 0);
-        assert_eq!(describe(&newest(pairs.passages.clone(), 9)), ["orders@2 > big@1", "orders@0 > big@0"]);
+        assert_eq!(describe(&newest(pairs.pairs.clone(), 9)), ["orders@2 > big@1", "orders@0 > big@0"]);
         assert_eq!(
             pairs.unpaired.iter().map(|record| record.offset).collect::<Vec<_>>(),
             [1],
@@ -207,14 +205,14 @@ mod tests {
     #[test]
     fn clocks_may_differ_a_little_and_keys_not_at_all() {
         let read = || vec![record("orders", 0, 1_000, "a"), record("orders", 1, 1_000, "")];
-        assert_eq!(describe(&pair_records(read(), &[record("big", 0, 700, "a")], 0).passages), ["orders@0 > big@0"]);
+        assert_eq!(describe(&pair_records(read(), &[record("big", 0, 700, "a")], 0).pairs), ["orders@0 > big@0"]);
         for unknown in [record("big", 0, -900, "a"), record("big", 0, 2_000, "b"), record("big", 0, 2_000, "")] {
-            assert_eq!(pair_records(read(), &[unknown], 0), PairingResult::default());
+            assert_eq!(pair_records(read(), &[unknown], 0), RecordPairing::default());
         }
     }
 
     #[test]
-    fn of_several_of_a_key_the_one_is_meant_that_is_alike_or_was_come_to() {
+    fn of_several_inputs_the_most_similar_or_the_last_reached_is_chosen() {
         let order = |offset: i64| SampledRecord {
             value: Some(format!(r#"{{"id":{offset},"customer":"a"}}"#)),
             ..record("orders", offset, offset * 100, "a")
@@ -224,11 +222,11 @@ mod tests {
             value: Some(r#"{"customer":"a","id":7,"tier":1}"#.to_owned()),
             ..record("big", 0, 4_900, "a")
         };
-        assert_eq!(describe(&pair_records(read(), &[big], 0).passages), ["orders@7 > big@0"]);
+        assert_eq!(describe(&pair_records(read(), &[big], 0).pairs), ["orders@7 > big@0"]);
         let count = record("counts", 0, 4_900, "a");
-        assert_eq!(describe(&pair_records(read(), std::slice::from_ref(&count), 0).passages), ["orders@49 > counts@0"]);
+        assert_eq!(describe(&pair_records(read(), std::slice::from_ref(&count), 0).pairs), ["orders@49 > counts@0"]);
         assert_eq!(
-            describe(&pair_records(read(), &[count], 2_000).passages),
+            describe(&pair_records(read(), &[count], 2_000).pairs),
             ["orders@29 > counts@0"],
             "it is two seconds behind"
         );

@@ -1,10 +1,10 @@
 //! Tests of the graph that follows from the traffic of clients.
 
-use super::client_traffic::{ClientTraffic, LocalProcess};
-use super::{GraphInput, GroupInput, TopicLag, build_pipelines};
-use crate::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
-use crate::view::{Application, ApplicationKind, ClockReading, PipelineEdge, Pipelines};
-use kafkarium_command::predicate::TopicAccess;
+use super::client_traffic::{LocalProcess, ObservedClients};
+use super::{PipelineGraphInput, PipelineGroupInput, TopicLag, build_pipelines};
+use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TrafficDirection, TransferCounts};
+use crate::view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
+use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{ConnectionId, TopicId};
@@ -24,7 +24,7 @@ const TOPICS: [&str; 8] = [
     "connect-statuses",
 ];
 /// The start of the brokers' clock, in milliseconds since 1970 UTC.
-const BEGAN_MS: i64 = 1_000_000;
+const START_MS: i64 = 1_000_000;
 
 fn id_of(topic: &str) -> TopicId {
     let at = TOPICS.iter().position(|known| *known == topic).expect("a known topic");
@@ -53,9 +53,9 @@ struct FakeClient {
 }
 
 /// The graph after two seconds of traffic.
-fn graph_of(clients: &[FakeClient], groups: &[GroupInput]) -> Pipelines {
-    let mut flows = ClientTraffic::default();
-    let mut moment = ClockReading::default();
+fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGraph {
+    let mut flows = ObservedClients::default();
+    let mut moment = ClusterTime::default();
     let process = |connection: ConnectionId| {
         let pid = clients[usize::try_from(connection.0).expect("small")].pid?;
         Some(LocalProcess { pid, name: Arc::from(format!("app-{pid}.py")) })
@@ -63,22 +63,22 @@ fn graph_of(clients: &[FakeClient], groups: &[GroupInput]) -> Pipelines {
     for tick in 0..=20_u64 {
         let at = Instant::from_millis(tick * 100);
         let account = |(number, client): (usize, &FakeClient)| {
-            let flow = |(topic, rate): &(&str, u64), direction, stamped_ms| {
-                let flow = TransferCounts { records: rate / 10, bytes: rate * 10, at: Some(at), stamped_ms };
+            let flow = |(topic, rate): &(&str, u64), direction, timestamp_ms| {
+                let flow = TransferCounts { records: rate / 10, bytes: rate * 10, at: Some(at), timestamp_ms };
                 ((id_of(topic), direction), flow)
             };
             // Records are read half a second after they are written.
-            let wall_ms = BEGAN_MS + i64::try_from(tick * 100).expect("small");
+            let wall_ms = START_MS + i64::try_from(tick * 100).expect("small");
             let reads = client.reads.iter().map(|read| flow(read, TrafficDirection::Reads, wall_ms - 500));
             let writes = client.writes.iter().map(|written| flow(written, TrafficDirection::Writes, wall_ms));
-            let caller = ClientIdentity {
+            let caller = ConnectionIdentity {
                 client_id: Arc::from(client.id),
                 software: Arc::from("librdkafka 2"),
                 host: Some(Ipv4Addr::LOCALHOST.into()),
                 group: Arc::from(client.group),
                 transactional_id: Arc::from(client.transactional_id),
             };
-            ConnectionReport {
+            ConnectionTrafficReport {
                 connection: ConnectionId(number as u64),
                 identity: Arc::new(caller),
                 flows: reads.chain(writes).collect(),
@@ -88,22 +88,29 @@ fn graph_of(clients: &[FakeClient], groups: &[GroupInput]) -> Pipelines {
                 read_replicas: Vec::new(),
             }
         };
-        let accounts: Vec<ConnectionReport> = clients.iter().enumerate().map(account).collect();
-        moment = ClockReading {
+        let accounts: Vec<ConnectionTrafficReport> = clients.iter().enumerate().map(account).collect();
+        moment = ClusterTime {
             at_ms: at.as_millis(),
-            wall_ms: BEGAN_MS + i64::try_from(at.as_millis()).expect("small"),
+            wall_ms: START_MS + i64::try_from(at.as_millis()).expect("small"),
             ..moment
         };
         flows.apply_counts(&accounts, process, &moment);
     }
-    build_pipelines(&GraphInput { moment, flows: &flows, image: &image(), groups, topic: &|_| None, samples: 4 })
+    build_pipelines(&PipelineGraphInput {
+        moment,
+        flows: &flows,
+        image: &image(),
+        groups,
+        topic: &|_| None,
+        samples: 4,
+    })
 }
 
-fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> GroupInput {
+fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineGroupInput {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting =
         |(topic, records): &(&str, u64)| (Arc::from(*topic), TopicLag { records: Some(*records), commits_per_s: None });
-    GroupInput {
+    PipelineGroupInput {
         name: Arc::from(name),
         members: clients.iter().map(member).collect(),
         topics: topics.iter().map(|(topic, _)| Arc::from(*topic)).collect(),
@@ -112,12 +119,12 @@ fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> GroupInput {
 }
 
 /// `billing: orders 300 > big-orders 100`.
-fn describe(pipelines: &Pipelines) -> Vec<String> {
+fn describe(pipelines: &PipelineGraph) -> Vec<String> {
     let edges = |edges: &[PipelineEdge]| -> String {
         let parts = edges.iter().map(|edge| format!("{} {}", edge.topic, edge.records_per_s.unwrap_or(0)));
         parts.collect::<Vec<_>>().join(", ")
     };
-    let one = |one: &Application| format!("{}: {} > {}", one.name, edges(&one.reads), edges(&one.writes));
+    let one = |one: &PipelineApplication| format!("{}: {} > {}", one.name, edges(&one.reads), edges(&one.writes));
     pipelines.applications.iter().map(one).collect()
 }
 
@@ -128,7 +135,10 @@ fn writers_topics_and_groups_are_put_together() {
     let found = graph_of(&[shop, reader], &[group("billing", &["billing-1"], &[("orders", 7)])]);
     assert_eq!(describe(&found), ["billing: orders 600 > ", "shop:  > orders 600"]);
     assert_eq!(
-        (found.applications_of(TopicAccess::Read, "orders"), found.applications_of(TopicAccess::Write, "orders")),
+        (
+            found.applications_of(TopicAccessKind::Read, "orders"),
+            found.applications_of(TopicAccessKind::Write, "orders")
+        ),
         (vec!["billing".to_owned()], vec!["shop".to_owned()])
     );
     let billing = found.application("billing").expect("it is there");
@@ -191,8 +201,8 @@ fn one_process_is_one_application_and_that_is_a_guess() {
     ];
     let found = graph_of(&clients, &[group("mail", &["rdkafka"], &[("orders", 0)])]);
     assert_eq!(describe(&found), ["app-8.py:  > orders 600", "mail: orders 600 > returns 100"]);
-    let why = found.application("mail").and_then(|one| one.guessed.clone()).expect("it is a guess");
-    assert!(why.contains("one process"), "{why}");
+    let reason = found.application("mail").and_then(|one| one.guessed.clone()).expect("it is a guess");
+    assert!(reason.contains("one process"), "{reason}");
 }
 
 #[test]
@@ -206,7 +216,7 @@ fn groups_whose_clients_have_one_name_share_what_it_reads() {
 }
 
 #[test]
-fn what_streams_keeps_for_itself_is_its_own() {
+fn internal_topics_of_streams_belong_to_its_application() {
     const CONSUMER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-consumer";
     const PRODUCER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-producer";
     const RESTORER: &str = "app-4c1b2a3d-0e5f-4a6b-8c7d-9e0f1a2b3c4d-StreamThread-1-restore-consumer";
@@ -221,7 +231,7 @@ fn what_streams_keeps_for_itself_is_its_own() {
     ];
     let found = graph_of(&clients, &[group("app", &[CONSUMER], &[("orders", 0)])]);
     let app = found.application("app").expect("it is there");
-    assert_eq!((found.applications.len(), app.kind), (1, ApplicationKind::Streams));
+    assert_eq!((found.applications.len(), app.kind), (1, ApplicationFramework::Streams));
     let own = |edges: &[PipelineEdge]| {
         edges.iter().filter(|edge| edge.own).map(|edge| edge.topic.to_string()).collect::<Vec<_>>()
     };
@@ -232,7 +242,7 @@ fn what_streams_keeps_for_itself_is_its_own() {
 }
 
 /// The applications that share topics with others, in the format of [`describe`].
-fn describe_shared(pipelines: &Pipelines) -> Vec<String> {
+fn describe_shared(pipelines: &PipelineGraph) -> Vec<String> {
     let mut shared = pipelines.clone();
     for one in &mut shared.applications {
         one.reads.retain(|edge| !edge.own);
@@ -282,7 +292,7 @@ fn a_producer_beside_streams_is_another() {
 }
 
 #[test]
-fn what_a_worker_of_connect_keeps_is_no_flow_of_data() {
+fn internal_topics_of_connect_are_no_edges() {
     let clients = [
         FakeClient { id: "connect-configs", reads: &[("connect-configs", 0)], ..FakeClient::default() },
         FakeClient { id: "connect-configs-leader", writes: &[("connect-configs", 10)], ..FakeClient::default() },
@@ -302,7 +312,7 @@ fn what_a_worker_of_connect_keeps_is_no_flow_of_data() {
     ];
     let found = graph_of(&clients, &[]);
     assert_eq!(describe_shared(&found), ["pg:  > orders 600"]);
-    assert_eq!(found.application("connect").map(|one| one.kind), Some(ApplicationKind::Connect));
+    assert_eq!(found.application("connect").map(|one| one.kind), Some(ApplicationFramework::Connect));
     // The client id alone does not make it a worker.
     assert_eq!(describe_shared(&graph_of(&clients[..1], &[])), ["connect-configs: connect-configs 0 > "]);
 }
@@ -329,11 +339,11 @@ fn flink_is_one_application_wherever_it_runs_and_what_waits_for_it_is_known() {
             },
         ]
     };
-    let committed = GroupInput { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
+    let committed = PipelineGroupInput { topics: BTreeSet::new(), ..group("sums", &[], &[("orders", 70)]) };
     let here = graph_of(&clients(Some(7)), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&here), ["sums: orders 600 > returns 20"]);
     let sums = here.application("sums").expect("it is there");
-    assert_eq!((sums.kind, sums.reads[0].waits), (ApplicationKind::Flink, Some(70)));
+    assert_eq!((sums.kind, sums.reads[0].waits), (ApplicationFramework::Flink, Some(70)));
     let elsewhere = graph_of(&clients(None), std::slice::from_ref(&committed));
     assert_eq!(describe_shared(&elsewhere), ["sums: orders 600 > ", "totals:  > returns 20"]);
 }

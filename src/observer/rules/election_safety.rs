@@ -1,7 +1,7 @@
 //! ElectionSafety: an epoch has at most one leader, in the metadata quorum and in every partition (Raft, figure 3;
 //! `NeverTwoLeadersInSameEpoch` of the KRaft models).
 
-use super::{Violation, forget_old_epochs};
+use super::{RuleViolation, forget_old_epochs};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -10,16 +10,16 @@ pub const RULE: &str = "ElectionSafety";
 
 /// The leader of each epoch.
 #[derive(Debug, Clone, Default)]
-pub struct EpochLeaders {
+pub struct ElectionSafetyChecker {
     known: BTreeMap<(PartitionId, i32), BrokerId>,
 }
 
-impl EpochLeaders {
+impl ElectionSafetyChecker {
     /// Checks an event of a broker.
     ///
     /// # Errors
     /// If another broker leads in the same epoch.
-    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
+    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), RuleViolation> {
         let (partition, epoch) = match *kind {
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => (PartitionId::METADATA, epoch),
             EventKind::BecameLeader { partition, leader_epoch, .. } => (partition, leader_epoch),
@@ -31,7 +31,7 @@ impl EpochLeaders {
             return Ok(());
         }
         let what = format!("{leader} and {broker} both lead {partition} in epoch {epoch}");
-        Err(Violation { rule: RULE, what })
+        Err(RuleViolation { rule: RULE, what })
     }
 }
 
@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn two_leaders_of_one_epoch_are_detected_also_with_a_late_event() {
-        let mut leaders = EpochLeaders::default();
+        let mut leaders = ElectionSafetyChecker::default();
         let (one, other) = (BrokerId(1), BrokerId(2));
         assert_eq!(leaders.check_event(one, &leads(3)), Ok(()));
         assert_eq!(leaders.check_event(other, &leads(4)), Ok(()));
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn memory_is_bounded_however_often_leaders_change() {
-        let mut leaders = EpochLeaders::default();
+        let mut leaders = ElectionSafetyChecker::default();
         (0..10_000).for_each(|epoch| leaders.check_event(BrokerId(epoch % 3), &leads(epoch)).expect("one each"));
         assert!(leaders.known.len() <= 65, "{}", leaders.known.len());
     }

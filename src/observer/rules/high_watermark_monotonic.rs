@@ -1,7 +1,7 @@
 //! HighWatermarkMonotonic: within a leader epoch the high watermark never decreases, and it never exceeds the log end
 //! offset, on a leader or on a follower.
 
-use super::{Violation, forget_old_epochs};
+use super::{RuleViolation, forget_old_epochs};
 use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaSnapshot};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -10,11 +10,11 @@ pub const RULE: &str = "HighWatermarkMonotonic";
 
 /// The last high watermark of each leader epoch.
 #[derive(Debug, Clone, Default)]
-pub struct HighWatermarks {
+pub struct HighWatermarkChecker {
     last: BTreeMap<(PartitionId, i32), i64>,
 }
 
-impl HighWatermarks {
+impl HighWatermarkChecker {
     /// Checks the high watermark of a leader.
     ///
     /// # Errors
@@ -25,11 +25,11 @@ impl HighWatermarks {
         partition: PartitionId,
         leader_epoch: i32,
         offset: i64,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), RuleViolation> {
         let last = self.last.entry((partition, leader_epoch)).or_insert(offset);
         if offset < *last {
             let what = format!("{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to {offset}");
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
         *last = offset;
         forget_old_epochs(&mut self.last, (partition, leader_epoch));
@@ -40,7 +40,7 @@ impl HighWatermarks {
     ///
     /// # Errors
     /// If its high watermark is beyond its log end, or lower than before in the same epoch.
-    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
+    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), RuleViolation> {
         check_within_log(broker, replica)?;
         if replica.role != ReplicaRole::Leader {
             return Ok(());
@@ -53,26 +53,26 @@ impl HighWatermarks {
 ///
 /// # Errors
 /// If it is.
-pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), Violation> {
+pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), RuleViolation> {
     let (partition, offset, end) = (replica.partition, replica.high_watermark, replica.log_end);
     if offset <= end {
         return Ok(());
     }
     let what = format!("{partition} on broker {broker}: {offset} is beyond the log end {end}");
-    Err(Violation { rule: RULE, what })
+    Err(RuleViolation { rule: RULE, what })
 }
 
 /// Checks that a leader epoch does not begin with a high watermark beyond the log end.
 ///
 /// # Errors
 /// If it does.
-pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), Violation> {
+pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), RuleViolation> {
     match kind {
         EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } if high_watermark > log_end => {
             let what = format!(
                 "{partition} in epoch {leader_epoch} on broker {broker}: begins at {high_watermark}, beyond the log end {log_end}"
             );
-            Err(Violation { rule: RULE, what })
+            Err(RuleViolation { rule: RULE, what })
         }
         _ => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! Rules for what a cluster reports. The same code checks each step of a simulated run, and the facts, decisions and snapshots of a live cluster in
+//! Rules for what a cluster reports. The same code checks each step of a simulated run, and the events, decisions and snapshots of a live cluster in
 //! the console.
 //!
 //! Invariants: only observed data can break a rule, never missing data. Memory is bounded by the number of partitions, not by time. Nothing is done
@@ -12,19 +12,19 @@ pub mod high_watermark_monotonic;
 pub mod leader_in_isr;
 pub mod valid_isr_and_elr;
 
-use election_safety::EpochLeaders;
-use high_watermark_monotonic::HighWatermarks;
+use election_safety::ElectionSafetyChecker;
+use high_watermark_monotonic::HighWatermarkChecker;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::io::{StaticStr, deserialize_static_str};
-use kafkarium_engine::observe::{BrokerSnapshot, Event};
+use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshot};
 use kafkarium_protocol::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
 /// The rules that [`RuleChecker`] checks.
-pub const NAMES: [&str; 4] =
+pub const RULE_NAMES: [&str; 4] =
     [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
 
 /// How many epochs of a partition are kept: a leader that was cut off may report late that it led.
@@ -32,18 +32,18 @@ const EPOCHS_RETAINED: i32 = 64;
 
 /// A rule was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Violation {
+pub struct RuleViolation {
     pub rule: &'static str,
     pub what: String,
 }
 
-impl fmt::Display for Violation {
+impl fmt::Display for RuleViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.rule, self.what)
     }
 }
 
-impl std::error::Error for Violation {}
+impl std::error::Error for RuleViolation {}
 
 /// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -69,8 +69,8 @@ pub struct BrokenRule {
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
 pub struct RuleChecker {
-    leaders: EpochLeaders,
-    high_watermarks: HighWatermarks,
+    leaders: ElectionSafetyChecker,
+    high_watermarks: HighWatermarkChecker,
 }
 
 impl RuleChecker {
@@ -78,7 +78,7 @@ impl RuleChecker {
     ///
     /// # Errors
     /// The rule that is broken.
-    pub fn check_event(&mut self, event: &Event) -> Result<(), Violation> {
+    pub fn check_event(&mut self, event: &BrokerEvent) -> Result<(), RuleViolation> {
         self.leaders.check_event(event.id.broker, &event.kind)?;
         high_watermark_monotonic::check_epoch_start(event.id.broker, &event.kind)
     }
@@ -87,7 +87,7 @@ impl RuleChecker {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
+    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), RuleViolation> {
         let mut replicas = snapshot.replicas.iter();
         replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
@@ -102,7 +102,7 @@ pub(crate) fn check_metadata_change(
     before: &MetadataImage,
     image: &MetadataImage,
     delta: &MetadataDelta,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     let check = |id: PartitionId| {
         let Some(topic) = image.topics.get(&id.topic) else { return Ok(()) };
         let Some(state) = topic.partitions.get(&id.partition) else { return Ok(()) };

@@ -1,7 +1,7 @@
 //! ValidIsrAndElr: ISR and ELR are disjoint and have only replicas; the ELR is empty while the ISR is large enough; no
 //! fenced broker is in an ISR (`ValidControllerIsrAndElr` and `ValidControllerState` of the KIP-966 model, KIP-841).
 
-use super::Violation;
+use super::RuleViolation;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -20,21 +20,21 @@ pub fn check(
     topic: &str,
     id: PartitionId,
     state: &PartitionState,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     let needed = || state.effective_min_isr(min_insync_replicas(image, cluster, topic));
-    match malformed(state, needed).or_else(|| fenced_member(image, state)) {
+    match describe_malformed(state, needed).or_else(|| describe_fenced_member(image, state)) {
         Some(wrong) => Err(violation(topic, id, state, &wrong)),
         None => Ok(()),
     }
 }
 
 /// The violation of this rule by a partition.
-pub fn violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> Violation {
+pub fn violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> RuleViolation {
     let (isr, elr) = (&state.isr, &state.elr);
-    Violation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
+    RuleViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
 }
 
-fn malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<String> {
+fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<String> {
     let members = || state.isr.iter().chain(&state.elr);
     if let Some(member) = state.isr.iter().find(|member| state.elr.contains(member)) {
         return Some(format!("broker {member} is in both"));
@@ -47,9 +47,9 @@ fn malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<Strin
 }
 
 /// Without eligible leader replicas the last member stays in the ISR, fenced or not.
-fn fenced_member(image: &MetadataImage, state: &PartitionState) -> Option<String> {
+fn describe_fenced_member(image: &MetadataImage, state: &PartitionState) -> Option<String> {
     let is_fenced = |member: &BrokerId| image.brokers.get(member).is_none_or(|broker| broker.fenced);
     let fenced = state.isr.iter().find(|member| is_fenced(member))?;
-    (state.isr.len() > 1 || image.feature("eligible.leader.replicas.version") > 0)
+    (state.isr.len() > 1 || image.feature_level("eligible.leader.replicas.version") > 0)
         .then(|| format!("broker {fenced} is fenced"))
 }

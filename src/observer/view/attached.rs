@@ -9,7 +9,7 @@ use kafkarium_protocol::ids::BrokerId;
 /// The state of the connection to an attached cluster: whether it may be changed, the age of its data, and what is
 /// missing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct AttachedStatus {
+pub struct AttachedClusterStatus {
     /// Whether commands may change the cluster.
     pub may_change: bool,
     /// Whether its entry in `clusters.toml` forbids changes.
@@ -24,7 +24,7 @@ pub struct AttachedStatus {
     pub connection_errors: Vec<(String, String)>,
     /// One of those errors is a refused login.
     pub is_login_refused: bool,
-    pub missing: Vec<MissingData>,
+    pub missing: Vec<UnavailableClusterData>,
     /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
     pub silent_from_start: Vec<BrokerId>,
     /// A request for data in view has no response yet.
@@ -33,8 +33,8 @@ pub struct AttachedStatus {
 
 /// Data that is missing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct MissingData {
-    pub kind: DataKind,
+pub struct UnavailableClusterData {
+    pub kind: ClusterDataKind,
     /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
     pub reason: String,
     /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do nothing.
@@ -43,7 +43,7 @@ pub struct MissingData {
 
 /// Kinds of data that a cluster may refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DataKind {
+pub enum ClusterDataKind {
     /// The topics themselves.
     Topics,
     /// High watermarks and log ends.
@@ -65,19 +65,19 @@ pub enum DataKind {
     Reassignments,
 }
 
-impl DataKind {
+impl ClusterDataKind {
     pub fn label(self) -> &'static str {
         match self {
-            DataKind::Topics => "topics",
-            DataKind::Offsets => "offsets",
-            DataKind::FollowerOffsets => "the followers' log ends",
-            DataKind::Sizes => "sizes of logs and disks",
-            DataKind::Quorum => "the metadata quorum",
-            DataKind::Groups => "groups",
-            DataKind::Transactions => "transactions",
-            DataKind::Producers => "producers",
-            DataKind::Settings => "settings",
-            DataKind::Reassignments => "moves of partitions",
+            ClusterDataKind::Topics => "topics",
+            ClusterDataKind::Offsets => "offsets",
+            ClusterDataKind::FollowerOffsets => "the followers' log ends",
+            ClusterDataKind::Sizes => "sizes of logs and disks",
+            ClusterDataKind::Quorum => "the metadata quorum",
+            ClusterDataKind::Groups => "groups",
+            ClusterDataKind::Transactions => "transactions",
+            ClusterDataKind::Producers => "producers",
+            ClusterDataKind::Settings => "settings",
+            ClusterDataKind::Reassignments => "moves of partitions",
         }
     }
 }

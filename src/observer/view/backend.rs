@@ -1,17 +1,17 @@
 //! [`ConsoleBackend`]: the console's only access to a cluster, and the data that it exchanges.
 //!
 //! Invariants: a call blocks only while it copies the requested data. Commands and their results are data: the results
-//! arrive later through [`ConsoleBackend::replies`] and [`ConsoleBackend::poll_tail`]. A command is a line of the command
+//! arrive later through [`ConsoleBackend::take_replies`] and [`ConsoleBackend::poll_tail`]. A command is a line of the command
 //! language, never a method.
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
-use super::{ClusterView, LessonAction, SqlState, ViewRequest};
+use super::{ClusterView, LessonAction, SqlQueryState, ViewRequest};
 use crate::command_history::CommandHistory;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_command::{CommandDoc, CommandOutcome, Completion, DisplayRecord, ProduceDraft, Reply};
+use kafkarium_command::{CommandDoc, CommandOutcome, DisplayRecord, LineCompletion, ProduceFormInput, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ pub trait ConsoleBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
 
     /// What has changed since the last `view`. Cheap: called every few milliseconds.
-    fn changed(&mut self) -> ViewChange;
+    fn poll_change(&mut self) -> ViewChange;
 
     /// Runs a line of the command language. Syntax errors come back as a reply too.
     fn submit(&mut self, line: &str) -> CommandId;
 
     /// All replies since the last call, oldest first.
-    fn replies(&mut self) -> Vec<CommandReply>;
+    fn take_replies(&mut self) -> Vec<CommandReply>;
 
     /// Waits until there may be a reply, for `limit` at most. For callers that have nothing else to do.
     fn await_reply(&mut self, limit: Duration) {
@@ -39,26 +39,26 @@ pub trait ConsoleBackend {
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect>;
 
     /// The line that undoes it, if there is one: `start 3` for `kill 3`.
-    fn undo_of(&self, line: &str) -> Option<String>;
+    fn undo_command(&self, line: &str) -> Option<String>;
 
     /// What the line would send to an attached cluster. `None`: it needs no confirmation.
-    fn preview(&self, _line: &str) -> Option<RequestPreview> {
+    fn preview(&self, _line: &str) -> Option<DeletionPreview> {
         None
     }
 
-    /// Requests new data at once, for hosts that request it periodically ([`Capabilities::refresh`](super::Capabilities::refresh)).
+    /// Requests new data at once, for hosts that request it periodically ([`HostCapabilities::refresh`](super::HostCapabilities::refresh)).
     fn refresh(&mut self) {}
 
     /// The possible completions of `line`, live values included. The line may be empty.
-    fn complete(&self, line: &str) -> Completion;
+    fn complete(&self, line: &str) -> LineCompletion;
 
     /// All commands, in the order of the manual.
     fn commands(&self) -> &[CommandDoc];
 
-    /// The commands that were run so far, to be saved as a demo.
+    /// The commands that were run so far, to be saved as a lesson.
     ///
     /// # Errors
-    /// If the host does not record them, in words.
+    /// If the host does not record them.
     fn command_history(&self) -> Result<CommandHistory, String> {
         Err("this cluster does not remember what was done".to_owned())
     }
@@ -66,7 +66,7 @@ pub trait ConsoleBackend {
     /// The recording of the cluster, as a file that `kafkarium open` shows. The time that it takes grows with its size.
     ///
     /// # Errors
-    /// If nothing is recorded, in words.
+    /// If nothing is recorded.
     fn recording(&self) -> Result<Vec<u8>, String> {
         Err("nothing is recorded of this cluster".to_owned())
     }
@@ -74,15 +74,15 @@ pub trait ConsoleBackend {
     /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
 
-    /// Sends records by hand. The result arrives through [`ConsoleBackend::replies`].
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId;
+    /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId;
 
     /// Starts reading a topic as a consumer without a group would.
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId;
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId;
 
     /// Starts reading all partitions of a topic.
     fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
-        self.open_reader(&ReadRequest { topic: topic.to_owned(), from, ..ReadRequest::default() })
+        self.open_reader(&TopicReadRequest { topic: topic.to_owned(), from, ..TopicReadRequest::default() })
     }
 
     /// Records that arrived since the last call, at most `limit`.
@@ -101,17 +101,17 @@ pub trait ConsoleBackend {
     }
 
     /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
-    /// [`ConsoleBackend::replies`]. `None`: this cluster keeps no passwords.
+    /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
     fn set_password(&mut self, _new: &NewPassword) -> Option<CommandId> {
         None
     }
 
     /// Runs an SQL query repeatedly until the next call replaces it; `None` ends it. It changes nothing. For hosts that support it
-    /// ([`Capabilities::sql`](super::Capabilities::sql)).
+    /// ([`HostCapabilities::sql`](super::HostCapabilities::sql)).
     fn set_sql_query(&mut self, _query: Option<&str>) {}
 
     /// The state of that query. Cheap: called every few milliseconds.
-    fn sql(&self) -> Option<SqlState> {
+    fn sql_state(&self) -> Option<SqlQueryState> {
         None
     }
 
@@ -135,7 +135,7 @@ pub enum ViewChange {
     Nothing,
     /// Offsets, rates and clocks only.
     Progress,
-    /// Facts: states, leaders, ISRs, replies.
+    /// States, leaders, ISRs, replies.
     State,
 }
 
@@ -155,7 +155,7 @@ pub struct CommandReply {
 
 /// What a command would send, shown before it deletes something in an attached cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct RequestPreview {
+pub struct DeletionPreview {
     /// The name of what is deleted, which the user types to confirm.
     pub name: String,
     /// Its present users, a line each: `billing reads it: 2 members, 12 behind`.
@@ -172,14 +172,14 @@ pub struct RequestPreview {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PredictedEffect {
     /// How severe it is.
-    pub severity: Severity,
+    pub severity: EffectSeverity,
     /// One or two sentences.
     pub text: String,
 }
 
 /// How severe an effect is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
+pub enum EffectSeverity {
     /// Nothing gets worse.
     Harmless,
     /// Something waits, or a partition has one replica fewer.
@@ -226,7 +226,7 @@ impl TailStart {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ReadRequest {
+pub struct TopicReadRequest {
     pub topic: String,
     /// Where to begin.
     pub from: TailStart,

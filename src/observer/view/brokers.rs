@@ -27,7 +27,7 @@ pub struct BrokerCard {
     /// While the controller is about to fence it: the time of its last heartbeat.
     pub last_heartbeat_ms: Option<u64>,
     /// Its role in the metadata quorum.
-    pub quorum: QuorumRole,
+    pub quorum: QuorumRoleView,
     /// Partitions it leads.
     pub leaders: u32,
     /// Replicas it hosts, led ones included.
@@ -47,9 +47,9 @@ pub struct BrokerCard {
     /// How full its disk or its limit is, in thousandths; `None` without a limit.
     pub disk_used_permille: Option<u16>,
     /// Faults that act on it alone.
-    pub faults: Vec<FaultChip>,
+    pub faults: Vec<FaultBadge>,
     /// What it waits for next: `election timeout in 120 ms`.
-    pub next_wake: Option<NextWake>,
+    pub next_wake: Option<NextBrokerTimer>,
 }
 
 /// What a broker is doing.
@@ -132,7 +132,7 @@ impl BrokerState {
 
 /// A broker's role in the metadata quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum QuorumRole {
+pub enum QuorumRoleView {
     /// Reads the metadata log only.
     #[default]
     Observer,
@@ -146,7 +146,7 @@ pub enum QuorumRole {
 
 /// What a broker waits for next.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NextWake {
+pub struct NextBrokerTimer {
     pub at_ms: u64,
     /// The reason, as in `Wake.why`: `election timeout`.
     pub why: String,
@@ -154,7 +154,7 @@ pub struct NextWake {
 
 /// A fault shown on the broker it acts on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FaultChip {
+pub struct FaultBadge {
     pub kind: FaultKind,
     /// At most 9 cells: `+200 ms`, `full`, `cut 1 3`.
     pub text: String,

@@ -31,7 +31,7 @@ impl Default for ClockMode {
 
 /// The time of a cluster: cluster time, wall time and the mode of its clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct ClockReading {
+pub struct ClusterTime {
     /// Cluster time, milliseconds since the cluster's start.
     pub at_ms: u64,
     /// The same time in milliseconds since 1970 UTC.
@@ -53,15 +53,15 @@ pub struct SimulationInfo {
 }
 
 /// Converts cluster time to milliseconds since 1970 UTC, by a moment of which both are known.
-pub fn wall_at(known: (u64, i64), at_ms: u64) -> i64 {
+pub fn to_wall_ms(known: (u64, i64), at_ms: u64) -> i64 {
     let signed = |at_ms: u64| i64::try_from(at_ms).unwrap_or(i64::MAX);
     known.1 + signed(at_ms) - signed(known.0)
 }
 
 impl ClusterView {
     /// Converts cluster time to milliseconds since 1970 UTC.
-    pub fn wall_at(&self, at_ms: u64) -> i64 {
-        wall_at((self.at_ms, self.wall_ms), at_ms)
+    pub fn to_wall_ms(&self, at_ms: u64) -> i64 {
+        to_wall_ms((self.at_ms, self.wall_ms), at_ms)
     }
 
     /// Whether it shows the past: of a recording, or of a simulated cluster that was rewound, paused or not.

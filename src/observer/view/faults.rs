@@ -4,30 +4,30 @@
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
-use super::{BrokerId, Severity};
+use super::{BrokerId, EffectSeverity};
 use kafkarium_command::link_faults::LinkFaults;
 
 /// The link and the forecast that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FaultsRequest {
+pub struct FaultsViewRequest {
     /// The link to show: sender and receiver; [`CLIENTS`](kafkarium_command::link_faults::CLIENTS) means the clients.
     pub link: Option<(BrokerId, BrokerId)>,
     /// The line of the command language whose effects to predict.
     pub line: Option<String>,
 }
 
-/// See [`FaultsRequest`].
+/// See [`FaultsViewRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FaultsView {
     /// The requested link.
-    pub link: Option<LinkView>,
+    pub link: Option<NetworkLinkView>,
     /// The effects of the requested line.
     pub impact: Option<CommandImpact>,
 }
 
 /// One direction of a link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LinkView {
+pub struct NetworkLinkView {
     /// Sender and receiver.
     pub ends: (BrokerId, BrokerId),
     /// The faults that are set on it.
@@ -41,9 +41,9 @@ pub struct LinkView {
     /// Its traffic; `None` if the host does not count it.
     pub traffic: Option<LinkTraffic>,
     /// Partitions that the sender leads and the receiver replicates: their records pass here.
-    pub copies: LinkReplication,
+    pub copies: LinkReplicationStats,
     /// Partitions that the receiver leads and the sender replicates: the fetch requests pass here.
-    pub reverse_copies: LinkReplication,
+    pub reverse_copies: LinkReplicationStats,
     /// The sender is the active controller: metadata passes here.
     pub from_controller: bool,
     /// The receiver is the active controller: heartbeats pass here.
@@ -67,7 +67,7 @@ pub struct LinkTraffic {
 
 /// Partitions that one end of a link replicates from the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct LinkReplication {
+pub struct LinkReplicationStats {
     pub partitions: u32,
     /// Of those, how many replicas are in sync.
     pub in_sync: u32,
@@ -81,12 +81,12 @@ pub struct CommandImpact {
     /// The requested line.
     pub line: String,
     /// Never empty.
-    pub points: Vec<ImpactPoint>,
+    pub points: Vec<ImpactItem>,
 }
 
 /// One effect of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ImpactPoint {
+pub struct ImpactItem {
     /// What kind of thing.
     pub kind: ImpactKind,
     /// How many, where it counts something.
@@ -112,8 +112,8 @@ pub enum ImpactKind {
     Quorum,
     /// The quorum can no longer decide.
     NoQuorum,
-    /// Any other effect, with its weight.
-    Other(Severity),
+    /// Any other effect, with its severity.
+    Other(EffectSeverity),
     /// It is not known.
     Unknown,
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// The data about groups that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupsRequest {
+pub struct GroupsViewRequest {
     /// Text that the name contains, or after `!` does not contain; empty: all.
     pub filter: String,
     /// Order by lag, the largest first, instead of by name.
@@ -153,7 +153,7 @@ pub struct GroupDetail {
     /// Its members, by client and id.
     pub members: Vec<GroupMember>,
     /// The partitions that it has committed offsets for or reads, by name.
-    pub partitions: Vec<GroupPartition>,
+    pub partitions: Vec<GroupPartitionView>,
     /// The last rebalances, the newest first.
     pub rebalances: Vec<GroupRebalance>,
     /// The delivery state of the records that a share group reads, by name.
@@ -236,7 +236,7 @@ fn short_id(id: &str) -> String {
 }
 
 /// Shortens the ids of members in a sentence as [`GroupMember::label`] does.
-pub fn with_short_ids(text: &str) -> String {
+pub fn shorten_member_ids(text: &str) -> String {
     /// A client's name is followed by `-` and a UUID.
     const UUID: usize = 36;
     let shortened = |word: &str| {
@@ -254,13 +254,13 @@ pub fn with_short_ids(text: &str) -> String {
 
 /// A partition that a group reads or has read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupPartition {
+pub struct GroupPartitionView {
     pub name: PartitionName,
     /// The committed offset.
     pub committed: Option<i64>,
     /// The high watermark.
     pub end: Option<i64>,
-    /// The member that reads it, by its place in [`GroupDetail::members`].
+    /// The member that reads it, by its index in [`GroupDetail::members`].
     pub owner: Option<usize>,
     /// The follower that this member reads it from, if it does not read from the leader (KIP-392).
     pub follower: Option<BrokerId>,
@@ -286,22 +286,22 @@ impl GroupDetail {
     }
 
     /// Whether more than its state is known.
-    pub fn is_known(&self) -> bool {
+    pub fn has_details(&self) -> bool {
         self.other_kind.is_none() || self.assignor.is_some()
     }
 
     /// The partitions whose member makes no progress although records wait, the longest wait first. The time before the group became stable does not
     /// count.
-    pub(crate) fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartition> {
+    pub(crate) fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartitionView> {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
-        let is_stalled = |one: &&GroupPartition| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
-        let mut stalled: Vec<&GroupPartition> = self.partitions.iter().filter(is_stalled).collect();
+        let is_stalled = |one: &&GroupPartitionView| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
+        let mut stalled: Vec<&GroupPartitionView> = self.partitions.iter().filter(is_stalled).collect();
         stalled.sort_by_key(|one| std::cmp::Reverse(one.stalled_ms));
         stalled
     }
 
     /// The partitions without progress, if there are any.
-    pub fn stuck(&self, now_ms: u64) -> Option<StuckGroup> {
+    pub fn stuck_summary(&self, now_ms: u64) -> Option<StuckGroup> {
         let stalled = self.stalled_partitions(now_ms);
         let worst = stalled.first().filter(|_| self.state == GroupState::Stable)?;
         Some(StuckGroup {
@@ -314,7 +314,7 @@ impl GroupDetail {
     }
 }
 
-impl GroupPartition {
+impl GroupPartitionView {
     /// The lag in records.
     pub fn lag(&self) -> Option<u64> {
         Some(lag(self.committed?, self.end?))
@@ -329,15 +329,15 @@ pub struct GroupRebalance {
     pub generation: Option<i32>,
     pub cause: String,
     /// Its result; `None` while it runs, and if another rebalance began before its end.
-    pub effect: Option<RebalanceEffect>,
+    pub effect: Option<RebalanceOutcome>,
 }
 
 /// The types of groups, as in ListGroups, that are not consumer groups.
-pub const OTHER_KINDS: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
+pub const NON_CONSUMER_GROUP_TYPES: [&str; 2] = [SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE];
 
 /// The result of a rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RebalanceEffect {
+pub struct RebalanceOutcome {
     /// Until every member read again, in milliseconds; `None`: it was not observed.
     pub took_ms: Option<u64>,
     /// How many partitions moved to another member.
@@ -352,9 +352,9 @@ mod tests {
     #[test]
     fn ids_of_members_are_as_short_as_their_labels() {
         let id = "31834560-f924-4b1a-9c1e-28b07aaabbaf";
-        assert_eq!(with_short_ids(&format!("billing-{id} was silent")), "billing 28b0 was silent");
-        assert_eq!(with_short_ids(&format!("{id} joined")), "member 28b0 joined");
-        assert_eq!(with_short_ids("coordinator moved 2 → 3"), "coordinator moved 2 → 3");
+        assert_eq!(shorten_member_ids(&format!("billing-{id} was silent")), "billing 28b0 was silent");
+        assert_eq!(shorten_member_ids(&format!("{id} joined")), "member 28b0 joined");
+        assert_eq!(shorten_member_ids("coordinator moved 2 → 3"), "coordinator moved 2 → 3");
     }
 
     #[test]

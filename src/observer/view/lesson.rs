@@ -2,21 +2,21 @@
 //!
 //! Not here: the parts of a lesson (`kafkarium_lessons`), and the player.
 
-use crate::lesson_model::{Lesson, LessonFocus, ShownPart};
+use crate::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
 use std::sync::Arc;
 
 /// A lesson at one moment.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LessonView {
     pub lesson: Arc<Lesson>,
-    /// The index of the current scene in the demo.
+    /// The index of the current scene in the lesson.
     pub scene: usize,
     /// The pages shown so far, in order. If the last one is a question, it is not answered yet.
     pub pages: Arc<[LessonPage]>,
     /// What it waits for, or whether it runs.
     pub state: LessonState,
-    /// How many beats were shown, and how many there are.
-    pub beats: (usize, usize),
+    /// How many parts were shown, and how many there are.
+    pub progress: (usize, usize),
     /// How many questions were answered at the first try, and how many were asked and answered.
     pub score: (u32, u32),
     /// The part of the console to look at.
@@ -38,11 +38,11 @@ impl LessonView {
     }
 }
 
-/// A beat that was shown.
+/// A part of the lesson that was shown, with the reader's answer if it is a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LessonPage {
-    /// The beat.
-    pub part: ShownPart,
+    /// The part.
+    pub part: ShownLessonPart,
     /// Of a question: the reader's choice; `None` before it is answered, and if it was skipped.
     pub chosen: Option<usize>,
     /// Of a question: whether the right answer was shown.

@@ -3,7 +3,7 @@
 //! Invariants: the list is bounded by the host's ring buffer, the oldest first. Ids rise with the time of sending, and
 //! do not change. Bytes and fields are included for one message only.
 //!
-//! Not here: recording messages (`picture::messages`), and the display.
+//! Not here: recording messages (`observer::messages`), and the display.
 
 use super::BrokerId;
 use std::fmt;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// The messages that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct WireRequest {
+pub struct MessagesViewRequest {
     /// The message to show in detail; the newest if it does not exist.
     pub selected: Option<u64>,
     /// Include heartbeats and fetches without records.
@@ -24,32 +24,32 @@ pub struct WireRequest {
 
 /// The sender or receiver of a message. Clients come before brokers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum WireEnd {
+pub enum MessageEndpoint {
     /// A client, by its client id.
     Client(Arc<str>),
     Broker(BrokerId),
 }
 
-impl fmt::Display for WireEnd {
+impl fmt::Display for MessageEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            WireEnd::Client(name) => f.write_str(name),
-            WireEnd::Broker(id) => write!(f, "broker {id}"),
+            MessageEndpoint::Client(name) => f.write_str(name),
+            MessageEndpoint::Broker(id) => write!(f, "broker {id}"),
         }
     }
 }
 
 /// How the client ids of the program's own clients begin.
-const OWN_CLIENTS: &str = "kafkarium-";
+const OWN_CLIENT_PREFIX: &str = "kafkarium-";
 
 /// The client id for narrow columns: without the prefix of the program's own clients.
-pub fn short_client(client_id: &str) -> &str {
-    client_id.strip_prefix(OWN_CLIENTS).unwrap_or(client_id)
+pub fn short_client_id(client_id: &str) -> &str {
+    client_id.strip_prefix(OWN_CLIENT_PREFIX).unwrap_or(client_id)
 }
 
 /// The state of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WireState {
+pub enum MessageDelivery {
     /// It is in flight; with the expected time of its arrival, in microseconds of the host's time, if that is known.
     InFlight(Option<u64>),
     /// A link holds it.
@@ -60,21 +60,21 @@ pub enum WireState {
     Dropped(u64, &'static str),
 }
 
-impl WireState {
+impl MessageDelivery {
     /// Whether it may still arrive.
     pub fn is_in_flight(self) -> bool {
-        matches!(self, WireState::InFlight(_) | WireState::Held)
+        matches!(self, MessageDelivery::InFlight(_) | MessageDelivery::Held)
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WireMessage {
+pub struct MessageRow {
     /// Rises with the time of sending.
     pub id: u64,
     /// When it was sent, in microseconds of the host's time.
     pub sent_us: u64,
-    pub from: WireEnd,
-    pub to: WireEnd,
+    pub from: MessageEndpoint,
+    pub to: MessageEndpoint,
     /// Kafka's name of the API.
     pub api: &'static str,
     /// The API's version; `None` between brokers, whose messages are typed.
@@ -89,14 +89,14 @@ pub struct WireMessage {
     pub summary: Arc<str>,
     /// Kafka's name of the first error in it.
     pub error: Option<&'static str>,
-    pub state: WireState,
+    pub state: MessageDelivery,
     /// How many messages before it are not shown.
     pub hidden_before: u32,
 }
 
 /// One field of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WireField {
+pub struct MessageField {
     pub name: String,
     /// Its value; empty if it has fields of its own.
     pub value: String,
@@ -110,10 +110,10 @@ pub struct WireField {
 
 /// A message's contents.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct WireDetail {
+pub struct MessageDetail {
     pub id: u64,
     /// Its fields, the header first, limited to what a console can show.
-    pub fields: Vec<WireField>,
+    pub fields: Vec<MessageField>,
     /// How many fields were left out.
     pub left_out: usize,
     /// Its first bytes; empty if it was never encoded.
@@ -124,32 +124,36 @@ pub struct WireDetail {
 
 /// The messages at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct WireView {
+pub struct MessagesView {
     /// The moment, in microseconds of the host's time.
     pub at_us: u64,
     /// The messages that match the request, oldest first.
-    pub messages: Vec<WireMessage>,
+    pub messages: Vec<MessageRow>,
     /// How many messages the ring buffer holds.
     pub recorded: usize,
     /// How many were not recorded, because the buffer filled up between two reads.
     pub lost: u64,
     /// The contents of the selected message.
-    pub detail: Option<WireDetail>,
+    pub detail: Option<MessageDetail>,
     /// What will be sent next if nothing else fails, from a copy of the simulated cluster; only while it is paused.
-    pub following: Vec<WireMessage>,
+    pub following: Vec<MessageRow>,
     /// The APIs whose messages pause the cluster.
     pub breaks: Vec<&'static str>,
 }
 
-impl WireView {
+impl MessagesView {
     /// Goes back to a moment of the past, in microseconds: only what was sent and had arrived by then remains.
     pub fn rewind_to(&mut self, at_us: u64) {
         self.at_us = at_us;
         self.messages.retain(|message| message.sent_us <= at_us);
         for message in &mut self.messages {
             match message.state {
-                WireState::Delivered(then_us) if then_us > at_us => message.state = WireState::InFlight(Some(then_us)),
-                WireState::Dropped(then_us, _) if then_us > at_us => message.state = WireState::InFlight(None),
+                MessageDelivery::Delivered(then_us) if then_us > at_us => {
+                    message.state = MessageDelivery::InFlight(Some(then_us))
+                }
+                MessageDelivery::Dropped(then_us, _) if then_us > at_us => {
+                    message.state = MessageDelivery::InFlight(None)
+                }
                 _ => {}
             }
         }

@@ -25,38 +25,42 @@ mod topics;
 
 pub use crate::partition_name::PartitionName;
 pub use crate::rules::{BrokenRule, RulesVerdict};
-pub use attached::{AttachedStatus, DataKind, MissingData};
+pub use attached::{AttachedClusterStatus, ClusterDataKind, UnavailableClusterData};
 pub use backend::*;
-pub use brokers::{BrokerCard, BrokerState, FaultChip, FaultKind, NextWake, QuorumRole};
-pub use clock::{ClockMode, ClockReading, SimulationInfo, wall_at};
+pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultKind, NextBrokerTimer, QuorumRoleView};
+pub use clock::{ClockMode, ClusterTime, SimulationInfo, to_wall_ms};
 pub use faults::{
-    CommandImpact, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic, LinkView,
+    CommandImpact, FaultsView, FaultsViewRequest, ImpactItem, ImpactKind, LinkReplicationStats, LinkTraffic,
+    NetworkLinkView,
 };
 pub use groups::{
-    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
-    GroupsView, OTHER_KINDS, OpenTransaction, RebalanceEffect, STUCK_AFTER_MS, SharePartitionView, StuckGroup,
-    TransactionRow, with_short_ids,
+    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
+    GroupsViewRequest, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView,
+    StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
-pub use messages::{WireDetail, WireEnd, WireField, WireMessage, WireRequest, WireState, WireView, short_client};
+pub use messages::{
+    MessageDelivery, MessageDetail, MessageEndpoint, MessageField, MessageRow, MessagesView, MessagesViewRequest,
+    short_client_id,
+};
 pub use partition_detail::{
-    FollowerReader, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaDetail, Truncation,
-    TruncationStage, epoch_at,
+    FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView,
+    TruncationStage, TruncationView, epoch_at,
 };
 pub use pipelines::{
-    Application, ApplicationKind, Bottleneck, LocalProcess, PipelineEdge, PipelineTopic, Pipelines,
-    format_client_metrics,
+    ApplicationFramework, LocalProcess, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
+    PipelineTopic, format_client_metrics,
 };
 pub use quorum::{
-    Ballot, ElectionStatus, LeaderTerm, MetadataLine, QuorumMessage, QuorumReach, QuorumReplica, QuorumState,
-    QuorumView, VoteRecord, VoteState,
+    CandidateVotes, ElectionStatus, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumMemberView,
+    QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoteState,
 };
-pub use recorded::RecordedRange;
-pub use sql::{SqlCell, SqlResult, SqlState};
+pub use recorded::RecordedTimeRange;
+pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topics::{
-    PartitionView, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow, TopicSetting, TopicSort,
-    TopicSums, TopicsRequest, TopicsView,
+    PartitionView, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail, TopicRow, TopicSetting,
+    TopicSort, TopicTotals, TopicsView, TopicsViewRequest,
 };
 
 use serde::{Deserialize, Serialize};
@@ -75,7 +79,7 @@ pub struct ViewRequest {
     /// Only partitions whose name contains this, ignoring case; a leading `!` inverts. Empty: all.
     pub filter: String,
     /// The order of the rows.
-    pub sort: RowSort,
+    pub sort: PartitionSort,
     /// Internal topics whose partitions have a row each. The others have one row per topic, beside partitions with problems, unless a filter
     /// selects some. `None`: every partition has a row.
     pub opened: Option<BTreeSet<Arc<str>>>,
@@ -83,7 +87,7 @@ pub struct ViewRequest {
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].
     pub explain: Option<ExplainSubject>,
-    /// View this time in the recording instead of the present. Hosts that do not record ([`Capabilities::recall`]) ignore it.
+    /// View this time in the recording instead of the present. Hosts that do not record ([`HostCapabilities::recall`]) ignore it.
     pub at_ms: Option<u64>,
     /// Where the timeline ends; `None`: at the viewed time.
     pub end_ms: Option<u64>,
@@ -94,23 +98,23 @@ pub struct ViewRequest {
     /// How many samples each broker's rate history has.
     pub spark_samples: usize,
     /// Include consumer groups.
-    pub groups: Option<GroupsRequest>,
+    pub groups: Option<GroupsViewRequest>,
     /// Include topics.
-    pub topics: Option<TopicsRequest>,
+    pub topics: Option<TopicsViewRequest>,
     /// Include the planned replicas of new partitions.
-    pub placement: Option<PlacementRequest>,
+    pub placement: Option<PlacementPreviewRequest>,
     /// Include the pipelines between applications and topics, with this many samples in each history.
     pub pipelines: Option<usize>,
     /// Include the metadata quorum.
     pub quorum: bool,
     /// Include messages.
-    pub wire: Option<WireRequest>,
+    pub wire: Option<MessagesViewRequest>,
     /// Include the replicas of this partition and the groups that read it.
     pub partition: Option<PartitionName>,
     /// Include the details of a partition.
     pub partition_detail: Option<PartitionDetailRequest>,
     /// Include the details of a link, and the effects of a command.
-    pub faults: Option<FaultsRequest>,
+    pub faults: Option<FaultsViewRequest>,
 }
 
 impl Default for ViewRequest {
@@ -119,7 +123,7 @@ impl Default for ViewRequest {
             first_row: 0,
             row_count: 64,
             filter: String::new(),
-            sort: RowSort::WorstFirst,
+            sort: PartitionSort::WorstFirst,
             opened: None,
             selected: None,
             explain: None,
@@ -143,7 +147,7 @@ impl Default for ViewRequest {
 
 /// The order of the partition rows. Whatever the order, rows that need attention come before healthy ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum RowSort {
+pub enum PartitionSort {
     /// By severity, then by name.
     #[default]
     WorstFirst,
@@ -174,7 +178,7 @@ pub struct ClusterView {
     pub rows: PartitionRows,
     /// The events in the requested window of time.
     pub timeline: Timeline,
-    /// The facts behind the headline.
+    /// The data behind the headline.
     pub health: HealthSummary,
     /// The causes requested in [`ViewRequest::explain`].
     pub explanation: Option<Explanation>,
@@ -185,7 +189,7 @@ pub struct ClusterView {
     /// Every active fault, newest first: `undo` and `heal` end them.
     pub faults: Vec<ActiveFault>,
     /// The recorded range, if there is a recording.
-    pub recorded: Option<RecordedRange>,
+    pub recorded: Option<RecordedTimeRange>,
     /// The open lesson, if there is one.
     pub lesson: Option<LessonView>,
     /// The consumer groups, as far as they were requested.
@@ -193,13 +197,13 @@ pub struct ClusterView {
     /// The topics, as far as they were requested.
     pub topics: Option<TopicsView>,
     /// The planned replicas of new partitions, if they were requested.
-    pub placement: Option<PlacementView>,
+    pub placement: Option<PlacementPreview>,
     /// The pipelines between applications and topics, if they were requested.
-    pub pipelines: Option<Box<Pipelines>>,
+    pub pipelines: Option<Box<PipelineGraph>>,
     /// The metadata quorum, if it was requested.
     pub quorum: Option<Box<QuorumView>>,
     /// Messages, if they were requested and the host records them.
-    pub wire: Option<WireView>,
+    pub wire: Option<MessagesView>,
     /// The partition requested in [`ViewRequest::partition`].
     pub partition: Option<PartitionView>,
     /// The details of a partition, if they were requested and it exists.
@@ -220,7 +224,7 @@ pub struct HostInfo {
     /// The folder with the settings for secured clients, if there is one.
     pub settings: Option<PathBuf>,
     /// What the host can do.
-    pub can: Capabilities,
+    pub can: HostCapabilities,
     /// Something the user must know about this machine: `machine stalled 1.2 s`.
     pub notice: Option<String>,
     /// What is lost when the user quits, as a sentence: `The data of this run is removed.` `None`: nothing.
@@ -228,7 +232,7 @@ pub struct HostInfo {
     /// The simulated cluster that is shown; `None` on a live cluster.
     pub world: Option<SimulationInfo>,
     /// The state of the connection to an attached cluster; `None` if this process hosts the cluster.
-    pub attached: Option<AttachedStatus>,
+    pub attached: Option<AttachedClusterStatus>,
 }
 
 impl HostInfo {
@@ -252,7 +256,7 @@ impl HostInfo {
 
 /// What a host can do besides showing the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Capabilities {
+pub struct HostCapabilities {
     /// Pause and resume the cluster.
     pub pause: bool,
     /// Run the cluster slower than real time.
@@ -345,7 +349,7 @@ pub enum PartitionSeverity {
 
 /// Partitions of a topic that share one row. With 0 partitions, the row belongs to one partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct FoldedPartitions {
+pub struct CollapsedPartitions {
     pub partitions: u32,
     /// How many of them are under-replicated. The others are in sync.
     pub under_replicated: u32,
@@ -357,7 +361,7 @@ pub struct PartitionRow {
     /// The partition, or the topic if its partitions share the row.
     pub name: PartitionName,
     /// The partitions that share the row.
-    pub folded: FoldedPartitions,
+    pub folded: CollapsedPartitions,
     pub severity: PartitionSeverity,
     pub leader: Option<BrokerId>,
     pub leader_epoch: i32,
@@ -372,7 +376,7 @@ pub struct PartitionRow {
     /// `min.insync.replicas` of its topic.
     pub min_isr: u32,
     /// Every replica, in the order of the assignment.
-    pub replicas: Vec<ReplicaBar>,
+    pub replicas: Vec<ReplicaView>,
     /// The first offset kept.
     pub log_start: i64,
     /// The high watermark; `None` if it is not known now.
@@ -395,9 +399,9 @@ impl PartitionRow {
 
 /// One replica of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaBar {
+pub struct ReplicaView {
     pub broker: BrokerId,
-    pub role: ReplicaRole,
+    pub role: ReplicaStatus,
     /// Its first offset.
     pub log_start: i64,
     /// Its log end offset; `None` while its store cannot be read.
@@ -411,7 +415,7 @@ pub struct ReplicaBar {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ReplicaRole {
+pub enum ReplicaStatus {
     Leader,
     /// It follows and is in the ISR.
     InSync,
@@ -458,7 +462,7 @@ pub struct TimelineEvent {
     pub until_ms: Option<u64>,
     /// It has not ended.
     pub ongoing: bool,
-    pub kind: EventKind,
+    pub kind: TimelineEventKind,
     /// One line: `clicks-1 ISR 2,5 → 2`.
     pub text: String,
     pub broker: Option<BrokerId>,
@@ -467,7 +471,7 @@ pub struct TimelineEvent {
 
 /// Kinds of event; each has a lane, a glyph and a severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum EventKind {
+pub enum TimelineEventKind {
     /// A broker was killed, lost power or crashed.
     BrokerDied,
     /// A broker was stopped cleanly.
@@ -530,55 +534,55 @@ pub enum EventKind {
     Access,
 }
 
-impl EventKind {
+impl TimelineEventKind {
     /// Its name in JSON and in SQL, which does not change.
     pub fn name(self) -> &'static str {
         match self {
-            EventKind::BrokerDied => "broker_died",
-            EventKind::BrokerStopped => "broker_stopped",
-            EventKind::BrokerStarting => "broker_starting",
-            EventKind::BrokerUp => "broker_up",
-            EventKind::Suspended => "suspended",
-            EventKind::Resumed => "resumed",
-            EventKind::Fenced => "fenced",
-            EventKind::LinkCut => "link_cut",
-            EventKind::LinkSlow => "link_slow",
-            EventKind::LinkLossy => "link_lossy",
-            EventKind::DiskSlow => "disk_slow",
-            EventKind::DiskFault => "disk_fault",
-            EventKind::Healed => "healed",
-            EventKind::LeaderElected => "leader_elected",
-            EventKind::LeaderLost => "leader_lost",
-            EventKind::ControllerElected => "controller_elected",
-            EventKind::CandidateStands => "candidate_stands",
-            EventKind::ControllerLost => "controller_lost",
-            EventKind::IsrShrunk => "isr_shrunk",
-            EventKind::IsrExpanded => "isr_expanded",
-            EventKind::HighWatermarkStalled => "high_watermark_stalled",
-            EventKind::Truncated => "truncated",
-            EventKind::RecordsLost => "records_lost",
-            EventKind::RuleBroken => "rule_broken",
-            EventKind::TopicChanged => "topic_changed",
-            EventKind::ConfigChanged => "config_changed",
-            EventKind::GroupRebalances => "group_rebalances",
-            EventKind::GroupStable => "group_stable",
-            EventKind::Throttled => "throttled",
-            EventKind::Clock => "clock",
-            EventKind::Mark => "mark",
-            EventKind::Access => "access",
+            TimelineEventKind::BrokerDied => "broker_died",
+            TimelineEventKind::BrokerStopped => "broker_stopped",
+            TimelineEventKind::BrokerStarting => "broker_starting",
+            TimelineEventKind::BrokerUp => "broker_up",
+            TimelineEventKind::Suspended => "suspended",
+            TimelineEventKind::Resumed => "resumed",
+            TimelineEventKind::Fenced => "fenced",
+            TimelineEventKind::LinkCut => "link_cut",
+            TimelineEventKind::LinkSlow => "link_slow",
+            TimelineEventKind::LinkLossy => "link_lossy",
+            TimelineEventKind::DiskSlow => "disk_slow",
+            TimelineEventKind::DiskFault => "disk_fault",
+            TimelineEventKind::Healed => "healed",
+            TimelineEventKind::LeaderElected => "leader_elected",
+            TimelineEventKind::LeaderLost => "leader_lost",
+            TimelineEventKind::ControllerElected => "controller_elected",
+            TimelineEventKind::CandidateStands => "candidate_stands",
+            TimelineEventKind::ControllerLost => "controller_lost",
+            TimelineEventKind::IsrShrunk => "isr_shrunk",
+            TimelineEventKind::IsrExpanded => "isr_expanded",
+            TimelineEventKind::HighWatermarkStalled => "high_watermark_stalled",
+            TimelineEventKind::Truncated => "truncated",
+            TimelineEventKind::RecordsLost => "records_lost",
+            TimelineEventKind::RuleBroken => "rule_broken",
+            TimelineEventKind::TopicChanged => "topic_changed",
+            TimelineEventKind::ConfigChanged => "config_changed",
+            TimelineEventKind::GroupRebalances => "group_rebalances",
+            TimelineEventKind::GroupStable => "group_stable",
+            TimelineEventKind::Throttled => "throttled",
+            TimelineEventKind::Clock => "clock",
+            TimelineEventKind::Mark => "mark",
+            TimelineEventKind::Access => "access",
         }
     }
 }
 
-/// The facts behind the headline. Fields without a present problem are empty.
+/// The data behind the headline. Fields without a present problem are empty.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct HealthSummary {
     /// The broker that was lost last, if that still has effects or had some within the last half minute.
     pub last_outage: Option<OutageSummary>,
     /// Brokers that are back and catching up.
-    pub catching_up: Vec<CatchUp>,
+    pub catching_up: Vec<BrokerCatchUp>,
     /// The worst partitions, at most three of each severity except `Healthy`, worst first.
-    pub worst: Vec<WorstPartition>,
+    pub worst: Vec<UnhealthyPartition>,
     /// Since when there is no active controller.
     pub no_controller_since_ms: Option<u64>,
     /// Why the quorum cannot decide, and which voters may be elected.
@@ -614,7 +618,7 @@ pub struct OutageSummary {
 
 /// A broker that is back and catching up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CatchUp {
+pub struct BrokerCatchUp {
     pub broker: BrokerId,
     /// Replicas that are not in sync yet.
     pub replicas: u32,
@@ -626,7 +630,7 @@ pub struct CatchUp {
 
 /// A partition in the headline.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WorstPartition {
+pub struct UnhealthyPartition {
     pub name: PartitionName,
     pub severity: PartitionSeverity,
     pub since_ms: u64,
@@ -681,7 +685,7 @@ pub struct LedgerView {
     pub unknown_since_ms: Option<u64>,
 }
 
-/// The subject of a "why?".
+/// The subject of an explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExplainSubject {
     /// The worst problem; without one, the course of the latest loss.
@@ -721,7 +725,7 @@ pub struct Explanation {
 pub struct ExplanationStep {
     /// When it happened, or will happen if nothing changes (`expected`).
     pub at_ms: u64,
-    pub kind: EventKind,
+    pub kind: TimelineEventKind,
     /// One or two sentences.
     pub text: String,
     /// It has not happened yet.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the display, and records.
 
-use super::{BrokerId, PartitionName, ReplicaRole};
+use super::{BrokerId, PartitionName, ReplicaStatus};
 use kafkarium_engine::observe::{BatchSummary, ProducerDetail};
 use std::sync::Arc;
 
@@ -48,20 +48,20 @@ pub struct PartitionDetailView {
     /// Why it does not move, in a few words.
     pub reason: String,
     /// Every replica in the order of the assignment: the first is the preferred leader.
-    pub replicas: Vec<ReplicaDetail>,
+    pub replicas: Vec<ReplicaLogView>,
     /// Producers the leader knows: those with an open transaction, then those that wrote last.
     pub producers: Vec<ProducerDetailView>,
     /// How many there are; `None`: no leader has reported it.
     pub producer_count: Option<usize>,
     /// The next, present or last truncation.
-    pub truncation: Option<Truncation>,
+    pub truncation: Option<TruncationView>,
     /// Consumers that read it from a follower, by name.
-    pub follower_readers: Vec<FollowerReader>,
+    pub follower_readers: Vec<FollowerFetchConsumer>,
 }
 
 /// A consumer that reads a partition from a follower in its own rack (KIP-392).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FollowerReader {
+pub struct FollowerFetchConsumer {
     /// Its client id.
     pub client: Arc<str>,
     /// Its address, as coordinators write it.
@@ -74,12 +74,12 @@ pub struct FollowerReader {
 
 impl PartitionDetailView {
     /// The leader's replica.
-    pub fn leader_replica(&self) -> Option<&ReplicaDetail> {
+    pub fn leader_replica(&self) -> Option<&ReplicaLogView> {
         self.replicas.iter().find(|replica| Some(replica.broker) == self.leader)
     }
 
     /// The log end offset of the leader, or the highest of any replica.
-    pub fn end(&self) -> Option<i64> {
+    pub fn log_end(&self) -> Option<i64> {
         let leader_replica = self.leader_replica().and_then(|replica| replica.log_end);
         leader_replica.or_else(|| self.replicas.iter().filter_map(|replica| replica.log_end).max())
     }
@@ -87,9 +87,9 @@ impl PartitionDetailView {
 
 /// The log of a replica in detail.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ReplicaDetail {
+pub struct ReplicaLogView {
     pub broker: BrokerId,
-    pub role: ReplicaRole,
+    pub role: ReplicaStatus,
     /// Its leader epoch; `None` while it has reported nothing.
     pub leader_epoch: Option<i32>,
     /// Its first offset.
@@ -110,14 +110,14 @@ pub struct ReplicaDetail {
     pub epochs: Arc<[(i32, i64)]>,
 }
 
-impl ReplicaDetail {
+impl ReplicaLogView {
     /// The leader epoch in which an offset was written.
     pub fn epoch_at(&self, offset: i64) -> Option<i32> {
         epoch_at(&self.epochs, offset)
     }
 
     /// The ranges that compaction has emptied, as far as batches are in view: the first offset of each and the one after its last.
-    pub fn compacted(&self) -> Vec<(i64, i64)> {
+    pub fn compacted_ranges(&self) -> Vec<(i64, i64)> {
         let mut next = self.batches_from.max(self.log_start);
         let mut gaps = Vec::new();
         // The last batch of a producer is kept without its records.
@@ -161,7 +161,7 @@ pub enum TruncationStage {
 
 /// A replica whose log diverges from the leader's, and the progress of its truncation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Truncation {
+pub struct TruncationView {
     pub broker: BrokerId,
     /// The leader that it follows.
     pub leader: Option<BrokerId>,
@@ -180,9 +180,9 @@ pub struct Truncation {
     pub is_over: bool,
 }
 
-impl Truncation {
+impl TruncationView {
     /// How many offsets are truncated.
-    pub fn records(&self) -> u64 {
+    pub fn record_count(&self) -> u64 {
         u64::try_from(self.from - self.to).unwrap_or(0)
     }
 }
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_compaction_took_is_known_where_batches_are_in_view() {
+    fn compacted_ranges_are_known_where_batches_are_in_view() {
         let head = |base_offset, last_offset, records| BatchSummary {
             base_offset,
             last_offset,
@@ -206,9 +206,9 @@ mod tests {
         };
         // 0 to 2 and 5 to 9 are compacted. The batch of 8 and 9 is kept because it is the last of its producer.
         let batches = [head(3, 4, 2), head(8, 9, 0), head(10, 10, 1)];
-        let mut replica = ReplicaDetail {
+        let mut replica = ReplicaLogView {
             broker: BrokerId(1),
-            role: ReplicaRole::Leader,
+            role: ReplicaStatus::Leader,
             leader_epoch: Some(0),
             log_start: 0,
             log_end: Some(11),
@@ -219,10 +219,10 @@ mod tests {
             batches_from: 0,
             epochs: Arc::from([(0, 0)]),
         };
-        assert_eq!(replica.compacted(), [(0, 3), (5, 10)]);
+        assert_eq!(replica.compacted_ranges(), [(0, 3), (5, 10)]);
         replica.batches_from = 4;
-        assert_eq!(replica.compacted(), [(5, 10)], "before 4 nobody has looked");
+        assert_eq!(replica.compacted_ranges(), [(5, 10)], "batches before 4 were not read");
         replica.batches = None;
-        assert!(replica.compacted().is_empty());
+        assert!(replica.compacted_ranges().is_empty());
     }
 }

@@ -6,7 +6,7 @@
 //! Not here: how applications are found (`pipelines`), and the display.
 
 use super::PartitionSeverity;
-use kafkarium_command::predicate::TopicAccess;
+use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
@@ -16,22 +16,24 @@ use utoipa::ToSchema;
 
 /// What clients read and write, over the last minute.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
-pub struct Pipelines {
+#[schema(as = Pipelines)]
+pub struct PipelineGraph {
     /// The applications that write or read, by name.
-    pub applications: Vec<Application>,
+    pub applications: Vec<PipelineApplication>,
     /// The topics that are written or read, by name.
     pub topics: Vec<PipelineTopic>,
     /// The application with the longest delay, if records wait for any.
-    pub bottleneck: Option<Bottleneck>,
+    pub bottleneck: Option<PipelineBottleneck>,
 }
 
 /// An application: clients that belong together.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
-pub struct Application {
+#[schema(as = Application)]
+pub struct PipelineApplication {
     /// The name of its group, of its framework or of its client.
     pub name: Arc<str>,
     /// The framework that runs it.
-    pub kind: ApplicationKind,
+    pub kind: ApplicationFramework,
     /// Its consumer groups.
     pub groups: Vec<Arc<str>>,
     /// Members of those groups.
@@ -89,7 +91,7 @@ struct ClientMetricsSchema {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = Kind)]
-pub enum ApplicationKind {
+pub enum ApplicationFramework {
     /// None: plain clients.
     #[default]
     Clients,
@@ -104,16 +106,16 @@ pub enum ApplicationKind {
     Load,
 }
 
-impl ApplicationKind {
+impl ApplicationFramework {
     /// Its name for people; empty for plain clients.
     pub fn label(self) -> &'static str {
         match self {
-            ApplicationKind::Clients => "",
-            ApplicationKind::Streams => "Kafka Streams",
-            ApplicationKind::Connect => "Kafka Connect",
-            ApplicationKind::Spark => "Spark",
-            ApplicationKind::Flink => "Flink",
-            ApplicationKind::Load => "kafkarium",
+            ApplicationFramework::Clients => "",
+            ApplicationFramework::Streams => "Kafka Streams",
+            ApplicationFramework::Connect => "Kafka Connect",
+            ApplicationFramework::Spark => "Spark",
+            ApplicationFramework::Flink => "Flink",
+            ApplicationFramework::Load => "kafkarium",
         }
     }
 }
@@ -165,7 +167,8 @@ pub struct PipelineTopic {
 
 /// An application that reads fewer records than are written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub struct Bottleneck {
+#[schema(as = Bottleneck)]
+pub struct PipelineBottleneck {
     pub application: Arc<str>,
     /// The topic that it lags behind in.
     pub topic: Arc<str>,
@@ -177,16 +180,16 @@ pub struct Bottleneck {
     pub offered_per_s: u64,
 }
 
-impl Bottleneck {
+impl PipelineBottleneck {
     /// How long a record that is written now waits, in milliseconds; `None` while the application reads nothing.
     pub fn delay_ms(&self) -> Option<u64> {
         (self.waits * 1_000).checked_div(self.takes_per_s)
     }
 }
 
-impl fmt::Display for Bottleneck {
+impl fmt::Display for PipelineBottleneck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Bottleneck { application, topic, waits, takes_per_s, offered_per_s } = self;
+        let PipelineBottleneck { application, topic, waits, takes_per_s, offered_per_s } = self;
         write!(
             f,
             "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} from {topic}, and {waits} wait."
@@ -194,12 +197,12 @@ impl fmt::Display for Bottleneck {
     }
 }
 
-impl Application {
+impl PipelineApplication {
     /// The topics that it reads, or those that it writes.
-    pub fn edges(&self, access: TopicAccess) -> &[PipelineEdge] {
+    pub fn edges(&self, access: TopicAccessKind) -> &[PipelineEdge] {
         match access {
-            TopicAccess::Read => &self.reads,
-            TopicAccess::Write => &self.writes,
+            TopicAccessKind::Read => &self.reads,
+            TopicAccessKind::Write => &self.writes,
         }
     }
 }
@@ -221,14 +224,14 @@ pub fn format_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, Str
     metrics.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
-impl Pipelines {
-    pub fn application(&self, name: &str) -> Option<&Application> {
+impl PipelineGraph {
+    pub fn application(&self, name: &str) -> Option<&PipelineApplication> {
         self.applications.iter().find(|one| *one.name == *name)
     }
 
     /// The applications that write or read a topic, by name.
-    pub fn applications_of(&self, access: TopicAccess, topic: &str) -> Vec<String> {
-        let is_so = |one: &&Application| one.edges(access).iter().any(|edge| *edge.topic == *topic);
-        self.applications.iter().filter(is_so).map(|one| one.name.to_string()).collect()
+    pub fn applications_of(&self, access: TopicAccessKind, topic: &str) -> Vec<String> {
+        let is_match = |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
+        self.applications.iter().filter(is_match).map(|one| one.name.to_string()).collect()
     }
 }

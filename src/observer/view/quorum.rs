@@ -5,7 +5,7 @@
 //!
 //! Not here: the display.
 
-use super::{BrokerId, NextWake};
+use super::{BrokerId, NextBrokerTimer};
 use serde::{Deserialize, Serialize};
 
 /// The quorum at one moment.
@@ -18,17 +18,17 @@ pub struct QuorumView {
     /// The highest high watermark that any broker reports: everything before it is committed.
     pub committed: i64,
     /// The voters by id, then the observers by id.
-    pub replicas: Vec<QuorumReplica>,
+    pub replicas: Vec<QuorumMemberView>,
     /// The present candidates; if there are none, those with votes in the present epoch.
-    pub ballots: Vec<Ballot>,
+    pub ballots: Vec<CandidateVotes>,
     /// The last votes that were requested, the newest first.
-    pub votes: Vec<VoteRecord>,
+    pub votes: Vec<VoteHistoryEntry>,
     /// Requests of the quorum that are in flight, elections first.
-    pub messages: Vec<QuorumMessage>,
+    pub messages: Vec<InFlightQuorumRequest>,
     /// The leaders and their terms, the oldest first.
     pub terms: Vec<LeaderTerm>,
     /// The newest records of the metadata log, the newest first.
-    pub records: Vec<MetadataLine>,
+    pub records: Vec<MetadataRecordRow>,
 }
 
 /// The state of a broker in the quorum (Kafka's `QuorumState`).
@@ -55,7 +55,7 @@ pub enum QuorumState {
 
 /// Whether a broker can reach the other voters; an observer, the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum QuorumReach {
+pub enum QuorumReachability {
     /// It reaches a majority of the voters, itself included.
     #[default]
     Majority,
@@ -68,14 +68,14 @@ pub enum QuorumReach {
 
 /// The state of one broker in the quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QuorumReplica {
+pub struct QuorumMemberView {
     pub broker: BrokerId,
     /// Whether it votes.
     pub is_voter: bool,
     /// Its state, or its last one.
     pub state: QuorumState,
     /// Whether it can reach a majority.
-    pub reach: QuorumReach,
+    pub reach: QuorumReachability,
     /// Links to other voters that are cut.
     pub cut_from: Vec<BrokerId>,
     pub epoch: i32,
@@ -100,15 +100,15 @@ pub struct QuorumReplica {
     /// How many elections it has lost in a row.
     pub failed_elections: u32,
     /// When it becomes a candidate, ends its candidacy or resigns, unless something happens first.
-    pub timer: Option<NextWake>,
+    pub timer: Option<NextBrokerTimer>,
     /// The time of its last fetch, as the leader recorded it.
     pub fetched_ms: Option<u64>,
 }
 
-impl QuorumReplica {
+impl QuorumMemberView {
     /// A broker that has reported nothing yet.
-    pub fn unreported(broker: BrokerId, is_voter: bool, reach: QuorumReach) -> QuorumReplica {
-        QuorumReplica {
+    pub fn unreported(broker: BrokerId, is_voter: bool, reach: QuorumReachability) -> QuorumMemberView {
+        QuorumMemberView {
             broker,
             is_voter,
             state: QuorumState::Unknown,
@@ -131,7 +131,7 @@ impl QuorumReplica {
     }
 
     /// Records of its log that are not committed.
-    pub fn uncommitted(&self, committed: i64) -> u64 {
+    pub fn uncommitted_records(&self, committed: i64) -> u64 {
         u64::try_from(self.log_end - committed).unwrap_or(0)
     }
 
@@ -146,7 +146,7 @@ impl QuorumReplica {
 
 /// A present or former candidate, and the vote of each voter.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ballot {
+pub struct CandidateVotes {
     pub candidate: BrokerId,
     /// The epoch it would lead.
     pub epoch: i32,
@@ -158,14 +158,14 @@ pub struct Ballot {
     pub votes: Vec<(BrokerId, VoteState)>,
 }
 
-impl Ballot {
+impl CandidateVotes {
     /// How many votes it has.
-    pub fn granted(&self) -> usize {
+    pub fn granted_count(&self) -> usize {
         self.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).count()
     }
 }
 
-/// A voter's answer to a candidate.
+/// A voter's response to a candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VoteState {
     Granted,
@@ -181,7 +181,7 @@ pub enum VoteState {
 
 /// A vote that was requested.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct VoteRecord {
+pub struct VoteHistoryEntry {
     pub at_ms: u64,
     /// The epoch of the election.
     pub epoch: i32,
@@ -195,7 +195,7 @@ pub struct VoteRecord {
 
 /// A request of the quorum that is in flight.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QuorumMessage {
+pub struct InFlightQuorumRequest {
     pub from: BrokerId,
     pub to: BrokerId,
     /// Its name: `VoteState`.
@@ -216,9 +216,9 @@ pub struct LeaderTerm {
     pub until_ms: Option<u64>,
 }
 
-/// A record of the metadata log in words.
+/// A record of the metadata log as text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MetadataLine {
+pub struct MetadataRecordRow {
     pub offset: i64,
     /// The epoch of the leader that wrote it.
     pub epoch: i32,

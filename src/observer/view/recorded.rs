@@ -6,7 +6,7 @@
 
 /// The recording, as seen from the viewed time. Times are milliseconds of cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct RecordedRange {
+pub struct RecordedTimeRange {
     /// The oldest recorded time.
     pub first_ms: u64,
     /// The newest one.

@@ -28,17 +28,17 @@ pub struct SqlResult {
 
 /// The state of an SQL query that runs repeatedly.
 #[derive(Debug, Clone, Default)]
-pub struct SqlState {
-    /// The newest answer; `None`: there is none yet.
+pub struct SqlQueryState {
+    /// The newest result; `None`: there is none yet.
     pub result: Option<Arc<SqlResult>>,
     pub result_count: u64,
     /// How much the next run has read, in percent; `None`: none is running.
     pub percent: Option<u64>,
 }
 
-impl SqlState {
+impl SqlQueryState {
     /// Whether another state shows the same.
-    pub fn shows_same_as(&self, other: &SqlState) -> bool {
+    pub fn shows_same_as(&self, other: &SqlQueryState) -> bool {
         (self.result_count, self.percent) == (other.result_count, other.percent)
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// The data about topics that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TopicsRequest {
+pub struct TopicsViewRequest {
     /// Index of the first requested row.
     pub first_row: usize,
     /// How many rows are in view.
@@ -48,9 +48,9 @@ pub struct TopicsView {
     /// How many topics match the filter.
     pub total: usize,
     /// How many topics users have, their partitions, and the bytes of one replica of each.
-    pub own: TopicSums,
+    pub own: TopicTotals,
     /// The same for internal topics.
-    pub internal: TopicSums,
+    pub internal: TopicTotals,
     /// Index of the topic in detail.
     pub selected_index: usize,
     pub detail: Option<Box<TopicDetail>>,
@@ -58,7 +58,7 @@ pub struct TopicsView {
 
 /// Sums over topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct TopicSums {
+pub struct TopicTotals {
     pub topics: u32,
     pub partitions: u32,
     /// Bytes in their leaders' logs; `None` if some are not known.
@@ -149,7 +149,7 @@ pub struct PartitionView {
 
 /// Requests the planned replicas of partitions that do not exist yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PlacementRequest {
+pub struct PlacementPreviewRequest {
     /// How many partitions are in view.
     pub partitions: u32,
     /// Replicas of each.
@@ -158,10 +158,10 @@ pub struct PlacementRequest {
 
 /// An example of a placement: the controller chooses the first broker at random.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct PlacementView {
-    pub request: PlacementRequest,
+pub struct PlacementPreview {
+    pub request: PlacementPreviewRequest,
     /// The replicas of each partition, the preferred leader first. Empty where `problem` is not.
     pub rows: Vec<Vec<BrokerId>>,
-    /// Why it is impossible, in Kafka's words.
+    /// Kafka's error message if it is impossible.
     pub problem: String,
 }

@@ -1,11 +1,11 @@
-//! Every message of Kafka that is served or asked for, by its name: those of the crate `kafka-protocol`, and here, a file for each family, those that
+//! Every message of Kafka that is served or requested, by its name: those of the crate `kafka-protocol`, and here, a file for each family, those that
 //! it does not have. Such a message is written down as in Kafka's definitions (`common/message/*.json`), with [`message!`]: the fields in their order,
 //! each with its type. It has one version, in the flexible encoding (KIP-482).
 //!
 //! To add one: declare it here, name its structures in a file, and put it into [`own_messages!`]. The table of APIs (`protocol/api.rs`) names it as
 //! any other.
 //!
-//! Invariant: as for the crate, requests were walked before they are read here (`protocol/walk.rs`). Answers of other clusters may be cut short, and
+//! Invariant: as for the crate, requests were walked before they are read here (`protocol/walk.rs`). Responses of other clusters may be truncated, and
 //! are refused then.
 
 pub mod streams;
@@ -20,7 +20,7 @@ pub use streams::{
     StreamsGroupHeartbeatResponse,
 };
 
-/// Hands the messages that are written down here to a macro, each with the version of its header.
+/// Passes the messages that are defined here to a macro, each with the version of its header.
 macro_rules! own_messages {
     ($then:ident) => {
         $then! {
@@ -43,7 +43,7 @@ pub trait WireField: Sized {
     /// Reads it.
     ///
     /// # Errors
-    /// If its bytes are not there, or make no sense.
+    /// If its bytes are missing or invalid.
     fn read_from(from: &mut Bytes) -> Result<Self, String>;
 }
 

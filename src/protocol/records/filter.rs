@@ -4,7 +4,7 @@
 //! state of producers do not change. A remaining record keeps its bytes, except its timestamp delta. Unlike in Kafka, a
 //! batch is compressed again with the codec's default level.
 
-use super::{Record, RecordError, decode_record, iterate, put_length, put_varint, take_nullable, take_varint};
+use super::{Record, RecordError, decode_record, iter_records, put_length, put_varint, take_nullable, take_varint};
 use crate::batch::Batch;
 use bytes::{Buf, BufMut, BytesMut};
 
@@ -12,7 +12,7 @@ use super::Compression;
 
 /// The result of filtering the records of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FilterResult {
+pub enum BatchFilterResult {
     /// All records remain: the batch is unchanged.
     Unchanged,
     /// Some records remain.
@@ -26,14 +26,14 @@ pub enum FilterResult {
 ///
 /// # Errors
 /// If the body does not match the header.
-pub fn filter(
+pub fn filter_batch(
     batch: &Batch,
     delete_horizon_ms: Option<i64>,
     mut should_retain: impl FnMut(&Record) -> bool,
-) -> Result<FilterResult, RecordError> {
+) -> Result<BatchFilterResult, RecordError> {
     let mut header = batch.header;
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
-    let mut records = iterate(batch)?;
+    let mut records = iter_records(batch)?;
     let mut body = BytesMut::with_capacity(records.bytes.len());
     let (mut count, mut max_timestamp) = (0, -1);
     for _ in 0..header.record_count.max(0) {
@@ -55,10 +55,10 @@ pub fn filter(
         body.put_slice(&bytes);
     }
     if count == 0 {
-        return Ok(FilterResult::Empty);
+        return Ok(BatchFilterResult::Empty);
     }
     if count == header.record_count && delete_horizon_ms.is_none() {
-        return Ok(FilterResult::Unchanged);
+        return Ok(BatchFilterResult::Unchanged);
     }
     if delete_horizon_ms.is_some() {
         header = header.with_delete_horizon();
@@ -69,7 +69,7 @@ pub fn filter(
         header.max_timestamp = max_timestamp;
     }
     let codec = Compression::from_number(header.compression()).expect("the batch was unpacked with it");
-    Ok(FilterResult::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
+    Ok(BatchFilterResult::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
 }
 
 #[cfg(test)]
@@ -91,11 +91,11 @@ mod tests {
         for codec in Compression::ALL {
             let batch = batch(codec);
             let original = decode(&batch).expect("records");
-            assert_eq!(filter(&batch, None, |_| true), Ok(FilterResult::Unchanged));
-            assert_eq!(filter(&batch, None, |_| false), Ok(FilterResult::Empty));
+            assert_eq!(filter_batch(&batch, None, |_| true), Ok(BatchFilterResult::Unchanged));
+            assert_eq!(filter_batch(&batch, None, |_| false), Ok(BatchFilterResult::Empty));
             for horizon in [None, Some(90_000_000), Some(0)] {
-                let filtered = filter(&batch, horizon, |record| record.offset != 11).expect("readable");
-                let FilterResult::Partial(left) = filtered else { panic!("{filtered:?}") };
+                let filtered = filter_batch(&batch, horizon, |record| record.offset != 11).expect("readable");
+                let BatchFilterResult::Partial(left) = filtered else { panic!("{filtered:?}") };
                 assert!(left.crc_is_valid());
                 assert_eq!(decode(&left).expect("records"), [original[0].clone(), original[2].clone()]);
                 assert_eq!(

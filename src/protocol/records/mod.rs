@@ -11,8 +11,8 @@ mod filter;
 mod scan;
 
 pub use crate::compression::{Compression, RecordError};
-pub use filter::{FilterResult, filter};
-pub use scan::{RecordSummary, renumber, scan_records};
+pub use filter::{BatchFilterResult, filter_batch};
+pub use scan::{ScannedRecord, renumber_offsets, scan_records};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {
@@ -130,7 +130,7 @@ impl BatchBuilder {
     }
 
     /// Adds a record without a key.
-    pub fn value(mut self, timestamp: i64, value: &[u8]) -> BatchBuilder {
+    pub fn with_value(mut self, timestamp: i64, value: &[u8]) -> BatchBuilder {
         self.push(timestamp, None, Some(value), &[]);
         self
     }
@@ -145,7 +145,7 @@ impl BatchBuilder {
     }
 
     /// The size of the records so far, before compression, in bytes.
-    pub fn size(&self) -> usize {
+    pub fn size_in_bytes(&self) -> usize {
         self.records.len()
     }
 
@@ -167,14 +167,14 @@ impl BatchBuilder {
 /// # Errors
 /// If the body does not match the header.
 pub fn decode(batch: &Batch) -> Result<Vec<Record>, RecordError> {
-    iterate(batch)?.collect()
+    iter_records(batch)?.collect()
 }
 
 /// Iterates over the records of a batch, without decoding all at once.
 ///
 /// # Errors
 /// If the body cannot be decompressed.
-pub fn iterate(batch: &Batch) -> Result<RecordIter, RecordError> {
+pub fn iter_records(batch: &Batch) -> Result<RecordIter, RecordError> {
     let codec = batch.header.compression();
     let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
     Ok(RecordIter {
@@ -184,7 +184,7 @@ pub fn iterate(batch: &Batch) -> Result<RecordIter, RecordError> {
     })
 }
 
-/// The iterator of [`iterate`]. It ends after the first error.
+/// The iterator of [`iter_records`]. It ends after the first error.
 #[derive(Debug, Clone)]
 pub struct RecordIter {
     header: BatchHeader,

@@ -7,7 +7,7 @@
 //!
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
 
-use super::{Compression, RecordError, iterate, put_length, put_varint, take_nullable, take_varint};
+use super::{Compression, RecordError, iter_records, put_length, put_varint, take_nullable, take_varint};
 use crate::batch::{Batch, BatchHeader};
 use crate::varint;
 use bytes::{Buf, BufMut, BytesMut};
@@ -15,7 +15,7 @@ use std::ops::ControlFlow;
 
 /// The fields of a record that a check returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct RecordSummary {
+pub struct ScannedRecord {
     /// Its own timestamp, in milliseconds, whatever the batch's timestamp type is.
     pub timestamp: i64,
     /// Its offset, relative to the batch's.
@@ -28,7 +28,7 @@ pub struct RecordSummary {
 ///
 /// # Errors
 /// If the body cannot be decompressed, or does not have exactly the header's number of readable records.
-pub fn scan_records(batch: &Batch, visit: impl FnMut(RecordSummary) -> ControlFlow<()>) -> Result<(), RecordError> {
+pub fn scan_records(batch: &Batch, visit: impl FnMut(ScannedRecord) -> ControlFlow<()>) -> Result<(), RecordError> {
     let codec = batch.header.compression();
     let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
     compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
@@ -39,8 +39,8 @@ pub fn scan_records(batch: &Batch, visit: impl FnMut(RecordSummary) -> ControlFl
 ///
 /// # Errors
 /// If the body does not match the header, or the codec fails.
-pub fn renumber(batch: &Batch) -> Result<Batch, RecordError> {
-    let mut records = iterate(batch)?.bytes;
+pub fn renumber_offsets(batch: &Batch) -> Result<Batch, RecordError> {
+    let mut records = iter_records(batch)?.bytes;
     let mut body = BytesMut::with_capacity(records.len());
     for offset_delta in 0..batch.header.record_count {
         let mut rest = take_nullable(&mut records)?.ok_or(RecordError::Malformed)?;
@@ -60,7 +60,7 @@ pub fn renumber(batch: &Batch) -> Result<Batch, RecordError> {
 fn scan_body(
     header: &BatchHeader,
     plain: &[u8],
-    mut visit: impl FnMut(RecordSummary) -> ControlFlow<()>,
+    mut visit: impl FnMut(ScannedRecord) -> ControlFlow<()>,
 ) -> Result<(), RecordError> {
     let mut rest = ByteReader(plain);
     for _ in 0..header.record_count {
@@ -73,9 +73,9 @@ fn scan_body(
     if rest.0.is_empty() { Ok(()) } else { Err(RecordError::TrailingBytes(rest.0.len())) }
 }
 
-// `walk` is compiled in the crate that calls it, which could not inline this and the methods of `ByteReader` otherwise.
+// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `ByteReader` otherwise.
 #[inline]
-fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<RecordSummary, RecordError> {
+fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<ScannedRecord, RecordError> {
     rest.read_bytes(1)?;
     let timestamp =
         base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(RecordError::Malformed)?;
@@ -88,7 +88,7 @@ fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<RecordSu
         }
         rest.skip_nullable()?;
     }
-    if rest.0.is_empty() { Ok(RecordSummary { timestamp, offset_delta, has_key }) } else { Err(RecordError::Malformed) }
+    if rest.0.is_empty() { Ok(ScannedRecord { timestamp, offset_delta, has_key }) } else { Err(RecordError::Malformed) }
 }
 
 /// Reads the fields of a record from a slice.
@@ -136,7 +136,7 @@ mod tests {
     use crate::records::{BatchBuilder, decode};
     use bytes::Bytes;
 
-    fn summaries(batch: &Batch) -> Result<Vec<RecordSummary>, RecordError> {
+    fn summaries(batch: &Batch) -> Result<Vec<ScannedRecord>, RecordError> {
         let mut all = Vec::new();
         scan_records(batch, |summary| {
             all.push(summary);
@@ -156,7 +156,7 @@ mod tests {
     /// A batch of one uncompressed record, from the length on.
     fn raw_batch(record: &[u8], base_timestamp: i64) -> Batch {
         let header =
-            BatchHeader { base_timestamp, ..BatchBuilder::new().value(0, b"").build().expect("a batch").header };
+            BatchHeader { base_timestamp, ..BatchBuilder::new().with_value(0, b"").build().expect("a batch").header };
         Batch::from_parts(header, Bytes::copy_from_slice(record))
     }
 
@@ -165,9 +165,9 @@ mod tests {
         for codec in Compression::ALL {
             let scanned = summaries(&batch(codec)).expect("readable");
             let read = decode(&batch(codec)).expect("readable");
-            let read: Vec<RecordSummary> = (0..)
+            let read: Vec<ScannedRecord> = (0..)
                 .zip(&read)
-                .map(|(offset_delta, record)| RecordSummary {
+                .map(|(offset_delta, record)| ScannedRecord {
                     timestamp: record.timestamp,
                     offset_delta,
                     has_key: record.key.is_some(),
@@ -219,7 +219,7 @@ mod tests {
             let plain = body_with_offset_delta(&batch(Compression::None), 7);
             let odd = Batch::from_parts(good.header, codec.compress(plain).expect("packs"));
             assert!(summaries(&odd).expect("readable").iter().all(|record| record.offset_delta == 7));
-            let renumbered = renumber(&odd).expect("readable");
+            let renumbered = renumber_offsets(&odd).expect("readable");
             assert!(renumbered.crc_is_valid());
             assert_eq!(decode(&renumbered), decode(&good), "{codec:?}");
         }

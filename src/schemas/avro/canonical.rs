@@ -12,7 +12,7 @@ const FIELD_ATTRIBUTES: [&str; 6] = ["name", "type", "doc", "default", "order", 
 
 impl AvroSchema {
     /// The canonical text of a parsed schema. With `normalize` the order of its unknown fields does not count either (`normalize`).
-    pub fn canonical(schema: &Json, normalize: bool) -> String {
+    pub fn canonical_text(schema: &Json, normalize: bool) -> String {
         canonical_type(schema, "", normalize).to_string()
     }
 }
@@ -22,7 +22,7 @@ fn custom_attributes<'a>(json: &'a Json, known: &'a [&str], normalize: bool) -> 
     let is_other = |(name, _): &&(String, Json)| !known.contains(&name.as_str());
     let mut others: Vec<(String, Json)> = json.fields().iter().filter(is_other).cloned().collect();
     if normalize {
-        others.iter_mut().for_each(|(_, value)| *value = value.sorted());
+        others.iter_mut().for_each(|(_, value)| *value = value.with_sorted_keys());
         others.sort_by(|(one, _), (other, _)| one.cmp(other));
     }
     others

@@ -3,20 +3,20 @@
 //!
 //! Invariant: the cost is bounded by the product of the sizes of both schemas, also for recursive records.
 
-use super::super::{CompatibilityContext, Incompatibility};
-use super::{AvroSchema, AvroType, NamedKind, RecordField};
+use super::super::{CompatibilityOptions, Incompatibility};
+use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
 use std::collections::HashMap;
 
 /// The most levels of nested records.
 const DEPTH_MAX: usize = 200;
 
 /// A reader's and a writer's type.
-type TypePair<'a> = (&'a AvroType, &'a AvroType);
+type ReaderWriterTypes<'a> = (&'a AvroType, &'a AvroType);
 
-struct CompatibilityCheck<'a> {
+struct AvroCompatChecker<'a> {
     reader: &'a AvroSchema,
     writer: &'a AvroSchema,
-    roles: CompatibilityContext<'a>,
+    context: CompatibilityOptions<'a>,
     /// Pairs of named types that were compared, or are being compared, with the first incompatibility.
     visited: HashMap<(usize, usize), Option<Incompatibility>>,
     incompatibilities: Vec<Incompatibility>,
@@ -25,11 +25,11 @@ struct CompatibilityCheck<'a> {
 
 impl AvroSchema {
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn incompatibilities(&self, writer: &AvroSchema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(&self, writer: &AvroSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
         let (visited, incompatibilities) = (HashMap::new(), Vec::new());
-        let mut comparison = CompatibilityCheck { reader: self, writer, roles, visited, incompatibilities, depth: 0 };
-        comparison.compare((&self.root, &writer.root), "");
-        comparison.incompatibilities
+        let mut checker = AvroCompatChecker { reader: self, writer, context, visited, incompatibilities, depth: 0 };
+        checker.compare((&self.root, &writer.root), "");
+        checker.incompatibilities
     }
 }
 
@@ -43,14 +43,14 @@ fn simple_name(name: &str) -> &str {
     name.rsplit('.').next().unwrap_or(name)
 }
 
-impl<'a> CompatibilityCheck<'a> {
-    fn report(&mut self, kind: &'static str, at: &str, reason: String) {
+impl<'a> AvroCompatChecker<'a> {
+    fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
         let at = if at.is_empty() { "/" } else { at };
         self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
     }
 
     /// Whether a pair is compatible, without a report.
-    fn is_compatible(&mut self, pair: TypePair<'a>) -> bool {
+    fn is_compatible(&mut self, pair: ReaderWriterTypes<'a>) -> bool {
         let before = self.incompatibilities.len();
         self.compare(pair, "");
         let fits = self.incompatibilities.len() == before;
@@ -58,7 +58,7 @@ impl<'a> CompatibilityCheck<'a> {
         fits
     }
 
-    fn compare(&mut self, (reader, writer): TypePair<'a>, at: &str) {
+    fn compare(&mut self, (reader, writer): ReaderWriterTypes<'a>, at: &str) {
         match (underlying_type(reader), underlying_type(writer)) {
             (reader @ AvroType::Union(_), AvroType::Union(branches)) => {
                 for (index, branch) in branches.iter().enumerate() {
@@ -91,9 +91,9 @@ impl<'a> CompatibilityCheck<'a> {
     }
 
     fn report_missing_branch(&mut self, branch: &AvroType, at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         let branch = self.writer.type_name(branch);
-        self.report(
+        self.add_incompatibility(
             "MISSING_UNION_BRANCH",
             at,
             format!("{writer} may have {branch} here, and no type of {reader} reads that"),
@@ -101,9 +101,13 @@ impl<'a> CompatibilityCheck<'a> {
     }
 
     fn report_type_mismatch(&mut self, read: &AvroType, written: &AvroType, at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         let (read, written) = (self.reader.type_name(read), self.writer.type_name(written));
-        self.report("TYPE_MISMATCH", at, format!("{writer} has {written} here, which {reader} cannot read as {read}"));
+        self.add_incompatibility(
+            "TYPE_MISMATCH",
+            at,
+            format!("{writer} has {written} here, which {reader} cannot read as {read}"),
+        );
     }
 
     /// Compares two types with names, once.
@@ -117,7 +121,11 @@ impl<'a> CompatibilityCheck<'a> {
         let before = self.incompatibilities.len();
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            self.report("TYPE_MISMATCH", at, format!("records stand in records deeper than {DEPTH_MAX} times"));
+            self.add_incompatibility(
+                "TYPE_MISMATCH",
+                at,
+                format!("records stand in records deeper than {DEPTH_MAX} times"),
+            );
         } else {
             self.compare_definitions(pair, at);
         }
@@ -128,35 +136,35 @@ impl<'a> CompatibilityCheck<'a> {
 
     fn compare_definitions(&mut self, (read, written): (usize, usize), at: &str) {
         let (one, other) = (self.reader.named_type(read), self.writer.named_type(written));
-        let CompatibilityContext { reader, writer, .. } = self.roles;
-        if std::mem::discriminant(&one.shape) != std::mem::discriminant(&other.shape) {
+        let CompatibilityOptions { reader, writer, .. } = self.context;
+        if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
             return self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);
         }
         if simple_name(&one.name) != simple_name(&other.name) && !one.aliases.contains(&other.name) {
             let reason = format!("{writer} calls this {}, and {reader} {}, without an alias", other.name, one.name);
-            self.report("NAME_MISMATCH", &format!("{at}/name"), reason);
+            self.add_incompatibility("NAME_MISMATCH", &format!("{at}/name"), reason);
         }
-        match (&one.shape, &other.shape) {
-            (NamedKind::Record(read), NamedKind::Record(written)) => self.compare_fields(read, written, at),
-            (NamedKind::Enum { symbols, default: None }, NamedKind::Enum { symbols: written, .. }) => {
+        match (&one.kind, &other.kind) {
+            (AvroNamedKind::Record(read), AvroNamedKind::Record(written)) => self.compare_fields(read, written, at),
+            (AvroNamedKind::Enum { symbols, default: None }, AvroNamedKind::Enum { symbols: written, .. }) => {
                 let missing: Vec<&str> =
                     written.iter().filter(|symbol| !symbols.contains(symbol)).map(String::as_str).collect();
                 if !missing.is_empty() {
                     let reason = format!("{reader} has no {}, which {writer} has, and no default", missing.join(", "));
-                    self.report("MISSING_ENUM_SYMBOLS", &format!("{at}/symbols"), reason);
+                    self.add_incompatibility("MISSING_ENUM_SYMBOLS", &format!("{at}/symbols"), reason);
                 }
             }
-            (NamedKind::Fixed { size, .. }, NamedKind::Fixed { size: written, .. }) if size != written => {
+            (AvroNamedKind::Fixed { size, .. }, AvroNamedKind::Fixed { size: written, .. }) if size != written => {
                 let reason = format!("{writer} has {written} bytes here, and {reader} {size}");
-                self.report("FIXED_SIZE_MISMATCH", &format!("{at}/size"), reason);
+                self.add_incompatibility("FIXED_SIZE_MISMATCH", &format!("{at}/size"), reason);
             }
             _ => {}
         }
     }
 
-    fn compare_fields(&mut self, read: &'a [RecordField], written: &'a [RecordField], at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
-        let by_name: HashMap<&str, &RecordField> = written.iter().map(|field| (field.name.as_str(), field)).collect();
+    fn compare_fields(&mut self, read: &'a [AvroField], written: &'a [AvroField], at: &str) {
+        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let by_name: HashMap<&str, &AvroField> = written.iter().map(|field| (field.name.as_str(), field)).collect();
         for (index, field) in read.iter().enumerate() {
             let names = std::iter::once(&field.name).chain(&field.aliases);
             match names.filter_map(|name| by_name.get(name.as_str())).next() {
@@ -167,7 +175,11 @@ impl<'a> CompatibilityCheck<'a> {
                         "{reader} requires the field {}, which {writer} lacks, and has no default for it",
                         field.name
                     );
-                    self.report("READER_FIELD_MISSING_DEFAULT_VALUE", &format!("{at}/fields/{index}"), reason);
+                    self.add_incompatibility(
+                        "READER_FIELD_MISSING_DEFAULT_VALUE",
+                        &format!("{at}/fields/{index}"),
+                        reason,
+                    );
                 }
             }
         }

@@ -7,8 +7,8 @@
 
 use super::super::SchemaError;
 use super::super::json::quote;
-use super::logical_type::{LogicalType, format_decimal};
-use super::{AvroSchema, AvroType, NamedKind};
+use super::logical_type::{AvroLogicalType, format_decimal};
+use super::{AvroNamedKind, AvroSchema, AvroType};
 use kafkarium_command::values::pluralize;
 use kafkarium_protocol::varint::{self, VarintError};
 use std::fmt::Write;
@@ -26,7 +26,7 @@ impl AvroSchema {
     pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
         let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
         let mut reader =
-            Decoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
+            AvroDecoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
         reader.decode_value(&self.root)?;
         match reader.rest.len() {
             0 => Ok(reader.text),
@@ -35,7 +35,7 @@ impl AvroSchema {
     }
 }
 
-struct Decoder<'a> {
+struct AvroDecoder<'a> {
     avro: &'a AvroSchema,
     rest: &'a [u8],
     text: String,
@@ -50,7 +50,7 @@ fn quote_bytes(bytes: &[u8], text: &mut String) {
     quote(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
 }
 
-impl<'a> Decoder<'a> {
+impl<'a> AvroDecoder<'a> {
     fn read_exact(&mut self, length: usize) -> Result<&'a [u8], SchemaError> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
             return Err(SchemaError::new(format!(
@@ -181,8 +181,8 @@ impl<'a> Decoder<'a> {
     }
 
     fn decode_named(&mut self, index: usize) -> DecodeResult {
-        match &self.avro.named_type(index).shape {
-            NamedKind::Record(fields) => {
+        match &self.avro.named_type(index).kind {
+            AvroNamedKind::Record(fields) => {
                 self.text.push('{');
                 for (index, field) in fields.iter().enumerate() {
                     if index > 0 {
@@ -194,13 +194,13 @@ impl<'a> Decoder<'a> {
                 }
                 self.text.push('}');
             }
-            NamedKind::Enum { symbols, .. } => {
+            AvroNamedKind::Enum { symbols, .. } => {
                 let chosen = self.read_long()?;
                 let symbol = usize::try_from(chosen).ok().and_then(|chosen| symbols.get(chosen));
                 let symbol = symbol.ok_or_else(|| SchemaError::new(format!("symbol {chosen} of {}", symbols.len())))?;
                 quote(symbol, &mut self.text);
             }
-            NamedKind::Fixed { size, logical_type } => {
+            AvroNamedKind::Fixed { size, logical_type } => {
                 let bytes = self.read_exact(*size)?;
                 match logical_type.format(bytes) {
                     Some(text) => quote(&text, &mut self.text),
@@ -211,8 +211,8 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    fn decode_logical(&mut self, logical: LogicalType) -> DecodeResult {
-        if let LogicalType::Decimal { scale } = logical {
+    fn decode_logical(&mut self, logical: AvroLogicalType) -> DecodeResult {
+        if let AvroLogicalType::Decimal { scale } = logical {
             let bytes = self.read_bytes()?;
             match format_decimal(bytes, scale) {
                 Some(digits) => quote(&digits, &mut self.text),

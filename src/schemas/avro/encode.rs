@@ -5,8 +5,8 @@
 
 use super::super::SchemaError;
 use super::super::json::Json;
-use super::logical_type::{LogicalType, parse_decimal};
-use super::{AvroSchema, AvroType, NamedKind, RecordField};
+use super::logical_type::{AvroLogicalType, parse_decimal};
+use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
 use bytes::{BufMut, BytesMut};
 use kafkarium_command::decimal::Decimal;
 use kafkarium_protocol::varint;
@@ -20,28 +20,28 @@ impl AvroSchema {
     /// # Errors
     /// What does not fit, and why.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
-        let mut writer = Encoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: false };
+        let mut writer = AvroEncoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: false };
         writer.encode_value(&self.root, value)?;
         Ok(writer.bytes.into())
     }
 
     /// The first default value that is invalid for its field.
     pub fn find_invalid_default(&self) -> Option<String> {
-        let records = self.names.iter().filter_map(|named| match &named.shape {
-            NamedKind::Record(fields) => Some((&named.name, fields)),
+        let records = self.names.iter().filter_map(|named| match &named.kind {
+            AvroNamedKind::Record(fields) => Some((&named.name, fields)),
             _ => None,
         });
         let mut fields = records.flat_map(|(name, fields)| fields.iter().map(move |field| (name, field)));
         fields.find_map(|(name, field)| {
             let default = field.default.as_ref()?;
-            let mut writer = Encoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: true };
+            let mut writer = AvroEncoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: true };
             let error = writer.encode_value(&field.kind, default).err()?;
             Some(format!("Invalid default for field {}.{}: {default}: {error}", name, field.name))
         })
     }
 }
 
-struct Encoder<'a> {
+struct AvroEncoder<'a> {
     avro: &'a AvroSchema,
     bytes: BytesMut,
     depth: usize,
@@ -53,7 +53,7 @@ type EncodeResult = Result<(), SchemaError>;
 
 /// Checks that each field is there once: otherwise a value would be lost.
 fn check_unique_fields(value: &Json) -> EncodeResult {
-    value.duplicate_field().map_or(Ok(()), |name| Err(SchemaError::new(format!("{name} is there twice"))))
+    value.find_duplicate_key().map_or(Ok(()), |name| Err(SchemaError::new(format!("{name} is there twice"))))
 }
 
 /// The bytes of a text with one character for each byte.
@@ -71,7 +71,7 @@ fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
     }
 }
 
-impl Encoder<'_> {
+impl AvroEncoder<'_> {
     fn write_long(&mut self, value: i64) {
         varint::put_i64(&mut self.bytes, value);
     }
@@ -99,19 +99,19 @@ impl Encoder<'_> {
             (AvroType::Logical(logical), value) if self.is_default => {
                 self.matches_type(logical.underlying_type(), value)
             }
-            (AvroType::Logical(LogicalType::Decimal { scale }), Json::Text(text)) => {
+            (AvroType::Logical(AvroLogicalType::Decimal { scale }), Json::Text(text)) => {
                 parse_decimal(text, *scale).is_some()
             }
             (AvroType::Logical(logical), Json::Text(text)) => logical.parse(text).is_some(),
             (AvroType::Logical(logical), value) => self.matches_type(logical.underlying_type(), value),
-            (AvroType::Named(index), value) => match (&self.avro.named_type(*index).shape, value) {
-                (NamedKind::Record(fields), Json::Object(given)) => {
+            (AvroType::Named(index), value) => match (&self.avro.named_type(*index).kind, value) {
+                (AvroNamedKind::Record(fields), Json::Object(given)) => {
                     let is_there = |name: &str| value.get(name).is_some();
                     fields.iter().all(|field| is_there(&field.name) || field.default.is_some())
                         && given.iter().all(|(name, _)| fields.iter().any(|field| field.name == *name))
                 }
-                (NamedKind::Enum { symbols, .. }, Json::Text(text)) => symbols.contains(text),
-                (NamedKind::Fixed { .. }, Json::Text(_)) => true,
+                (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => symbols.contains(text),
+                (AvroNamedKind::Fixed { .. }, Json::Text(_)) => true,
                 _ => false,
             },
             _ => false,
@@ -206,8 +206,8 @@ impl Encoder<'_> {
     fn encode_named(&mut self, index: usize, value: &Json) -> EncodeResult {
         let avro = self.avro;
         let named = avro.named_type(index);
-        match (&named.shape, value) {
-            (NamedKind::Record(fields), Json::Object(given)) => {
+        match (&named.kind, value) {
+            (AvroNamedKind::Record(fields), Json::Object(given)) => {
                 if let Some((name, _)) = given.iter().find(|(name, _)| fields.iter().all(|field| field.name != *name)) {
                     return Err(SchemaError::new(format!("{} has no field {name}", named.name)));
                 }
@@ -224,14 +224,14 @@ impl Encoder<'_> {
                 }
                 Ok(())
             }
-            (NamedKind::Enum { symbols, .. }, Json::Text(text)) => {
+            (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => {
                 let index = symbols.iter().position(|symbol| symbol == text);
                 let index =
                     index.ok_or_else(|| SchemaError::new(format!("{text} is none of {}", symbols.join(", "))))?;
                 self.write_count(index);
                 Ok(())
             }
-            (NamedKind::Fixed { size, logical_type }, Json::Text(text)) => {
+            (AvroNamedKind::Fixed { size, logical_type }, Json::Text(text)) => {
                 let logical = logical_type.parse(text, *size).filter(|_| !self.is_default);
                 let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
                 let wrong = || {
@@ -249,7 +249,7 @@ impl Encoder<'_> {
     }
 
     /// Writes the default value of a missing field.
-    fn encode_default(&mut self, field: &RecordField, default: &Json) -> EncodeResult {
+    fn encode_default(&mut self, field: &AvroField, default: &Json) -> EncodeResult {
         let (length, depth) = (self.bytes.len(), self.depth);
         let was_default = std::mem::replace(&mut self.is_default, true);
         let written = self.encode_value(&field.kind, default);
@@ -263,16 +263,16 @@ impl Encoder<'_> {
         self.encode_value(&field.kind, default).or(written)
     }
 
-    fn encode_logical(&mut self, logical: LogicalType, value: &Json) -> EncodeResult {
+    fn encode_logical(&mut self, logical: AvroLogicalType, value: &Json) -> EncodeResult {
         match (logical, value) {
-            (LogicalType::Decimal { scale }, Json::Text(text)) => match parse_decimal(text, scale) {
+            (AvroLogicalType::Decimal { scale }, Json::Text(text)) => match parse_decimal(text, scale) {
                 Some(bytes) => self.write_bytes(&bytes),
                 None => {
                     let reason = format!("{text} is no decimal with up to {scale} digits behind the point");
                     return Err(SchemaError::new(reason));
                 }
             },
-            (LogicalType::Decimal { scale }, Json::Number(number)) => match parse_decimal(number.text(), scale) {
+            (AvroLogicalType::Decimal { scale }, Json::Number(number)) => match parse_decimal(number.as_str(), scale) {
                 Some(bytes) => self.write_bytes(&bytes),
                 None => {
                     return Err(SchemaError::new(format!("{number} has more than {scale} digits behind the point")));

@@ -9,7 +9,7 @@ use uuid::Uuid;
 /// The logical type of an Avro `fixed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FixedLogicalType {
-    /// Nothing else
+    /// Plain bytes, without a logical type.
     Bytes,
     /// A number with this many decimal places
     Decimal { scale: u32 },

@@ -14,7 +14,7 @@ const DECIMAL_BYTES_MAX: usize = 512;
 
 /// A logical type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum LogicalType {
+pub(super) enum AvroLogicalType {
     /// Days since 1970, in an int.
     Date,
     /// Milliseconds since midnight, in an int.
@@ -39,21 +39,21 @@ pub(super) fn decimal_scale(json: &Json) -> Option<u32> {
     u32::try_from(scale).ok().filter(|scale| *scale <= 1_000)
 }
 
-impl LogicalType {
+impl AvroLogicalType {
     /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the specification says.
-    pub(super) fn annotate(kind: AvroType, json: &Json) -> AvroType {
-        let timestamp = |per_second, is_local| Some(LogicalType::Timestamp { per_second, is_local });
+    pub(super) fn apply_to_type(kind: AvroType, json: &Json) -> AvroType {
+        let timestamp = |per_second, is_local| Some(AvroLogicalType::Timestamp { per_second, is_local });
         let logical = match (&kind, json.get_str("logicalType").unwrap_or_default()) {
-            (AvroType::Int, "date") => Some(LogicalType::Date),
-            (AvroType::Int, "time-millis") => Some(LogicalType::TimeMillis),
-            (AvroType::Long, "time-micros") => Some(LogicalType::TimeMicros),
+            (AvroType::Int, "date") => Some(AvroLogicalType::Date),
+            (AvroType::Int, "time-millis") => Some(AvroLogicalType::TimeMillis),
+            (AvroType::Long, "time-micros") => Some(AvroLogicalType::TimeMicros),
             (AvroType::Long, "timestamp-millis") => timestamp(1_000, false),
             (AvroType::Long, "timestamp-micros") => timestamp(1_000_000, false),
             (AvroType::Long, "timestamp-nanos") => timestamp(1_000_000_000, false),
             (AvroType::Long, "local-timestamp-millis") => timestamp(1_000, true),
             (AvroType::Long, "local-timestamp-micros") => timestamp(1_000_000, true),
             (AvroType::Long, "local-timestamp-nanos") => timestamp(1_000_000_000, true),
-            (AvroType::Bytes, "decimal") => decimal_scale(json).map(|scale| LogicalType::Decimal { scale }),
+            (AvroType::Bytes, "decimal") => decimal_scale(json).map(|scale| AvroLogicalType::Decimal { scale }),
             _ => None,
         };
         logical.map_or(kind, AvroType::Logical)
@@ -62,52 +62,52 @@ impl LogicalType {
     /// The type that encodes it.
     pub(super) fn underlying_type(self) -> &'static AvroType {
         match self {
-            LogicalType::Date | LogicalType::TimeMillis => &AvroType::Int,
-            LogicalType::TimeMicros | LogicalType::Timestamp { .. } => &AvroType::Long,
-            LogicalType::Decimal { .. } => &AvroType::Bytes,
+            AvroLogicalType::Date | AvroLogicalType::TimeMillis => &AvroType::Int,
+            AvroLogicalType::TimeMicros | AvroLogicalType::Timestamp { .. } => &AvroType::Long,
+            AvroLogicalType::Decimal { .. } => &AvroType::Bytes,
         }
     }
 
     /// Its name and form, for messages.
     pub(super) fn description(self) -> &'static str {
         match self {
-            LogicalType::Date => "date, as 2026-01-31",
-            LogicalType::TimeMillis | LogicalType::TimeMicros => "time, as 12:00:00",
-            LogicalType::Timestamp { is_local: true, .. } => "local time, as 2026-01-31T12:00:00",
-            LogicalType::Timestamp { .. } => "time, as 2026-01-31T12:00:00Z",
-            LogicalType::Decimal { .. } => "decimal",
+            AvroLogicalType::Date => "date, as 2026-01-31",
+            AvroLogicalType::TimeMillis | AvroLogicalType::TimeMicros => "time, as 12:00:00",
+            AvroLogicalType::Timestamp { is_local: true, .. } => "local time, as 2026-01-31T12:00:00",
+            AvroLogicalType::Timestamp { .. } => "time, as 2026-01-31T12:00:00Z",
+            AvroLogicalType::Decimal { .. } => "decimal",
         }
     }
 
     /// The text of an encoded number.
     pub(super) fn format(self, value: i64) -> Option<String> {
         match self {
-            LogicalType::Date => {
+            AvroLogicalType::Date => {
                 let span = SignedDuration::from_hours(value.checked_mul(24)?);
                 EPOCH.checked_add(span).ok().map(|date| date.to_string())
             }
-            LogicalType::TimeMillis => format_time(value.checked_mul(1_000_000)?),
-            LogicalType::TimeMicros => format_time(value.checked_mul(1_000)?),
-            LogicalType::Timestamp { per_second, is_local } => {
+            AvroLogicalType::TimeMillis => format_time(value.checked_mul(1_000_000)?),
+            AvroLogicalType::TimeMicros => format_time(value.checked_mul(1_000)?),
+            AvroLogicalType::Timestamp { per_second, is_local } => {
                 let nanos = i128::from(value) * i128::from(1_000_000_000 / per_second);
                 let at = Timestamp::from_nanosecond(nanos).ok()?;
                 let local = || jiff::tz::Offset::UTC.to_datetime(at).to_string();
                 Some(if is_local { local() } else { at.to_string() })
             }
-            LogicalType::Decimal { .. } => None,
+            AvroLogicalType::Decimal { .. } => None,
         }
     }
 
     /// The encoded number of a text.
     pub(super) fn parse(self, text: &str) -> Option<i64> {
         match self {
-            LogicalType::Date => {
+            AvroLogicalType::Date => {
                 let days = text.parse::<Date>().ok()?.since((Unit::Day, EPOCH)).ok()?;
                 Some(i64::from(days.get_days()))
             }
-            LogicalType::TimeMillis => Some(parse_time_nanos(text)? / 1_000_000),
-            LogicalType::TimeMicros => Some(parse_time_nanos(text)? / 1_000),
-            LogicalType::Timestamp { per_second, is_local } => {
+            AvroLogicalType::TimeMillis => Some(parse_time_nanos(text)? / 1_000_000),
+            AvroLogicalType::TimeMicros => Some(parse_time_nanos(text)? / 1_000),
+            AvroLogicalType::Timestamp { per_second, is_local } => {
                 let at = if is_local {
                     jiff::tz::Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok()?
                 } else {
@@ -115,7 +115,7 @@ impl LogicalType {
                 };
                 i64::try_from(at.as_nanosecond().div_euclid(i128::from(1_000_000_000 / per_second))).ok()
             }
-            LogicalType::Decimal { .. } => None,
+            AvroLogicalType::Decimal { .. } => None,
         }
     }
 }
@@ -163,12 +163,12 @@ mod tests {
 
     #[test]
     fn times_are_read_as_they_are_written() {
-        let at = |per_second, is_local| LogicalType::Timestamp { per_second, is_local };
+        let at = |per_second, is_local| AvroLogicalType::Timestamp { per_second, is_local };
         for (logical, value, text) in [
-            (LogicalType::Date, 20_484, "2026-01-31"),
-            (LogicalType::Date, -1, "1969-12-31"),
-            (LogicalType::TimeMillis, 43_200_001, "12:00:00.001"),
-            (LogicalType::TimeMicros, 1, "00:00:00.000001"),
+            (AvroLogicalType::Date, 20_484, "2026-01-31"),
+            (AvroLogicalType::Date, -1, "1969-12-31"),
+            (AvroLogicalType::TimeMillis, 43_200_001, "12:00:00.001"),
+            (AvroLogicalType::TimeMicros, 1, "00:00:00.000001"),
             (at(1_000, false), 1_769_860_800_123, "2026-01-31T12:00:00.123Z"),
             (at(1_000_000, false), -1, "1969-12-31T23:59:59.999999Z"),
             (at(1_000_000_000, false), 1, "1970-01-01T00:00:00.000000001Z"),
@@ -181,7 +181,7 @@ mod tests {
             );
         }
         assert_eq!(at(1_000, false).format(i64::MAX), None, "no calendar goes so far");
-        assert_eq!((LogicalType::TimeMillis.format(-1), LogicalType::Date.format(i64::MAX)), (None, None));
+        assert_eq!((AvroLogicalType::TimeMillis.format(-1), AvroLogicalType::Date.format(i64::MAX)), (None, None));
     }
 
     #[test]

@@ -13,12 +13,12 @@ mod compare;
 mod decode;
 mod encode;
 mod fixed;
+mod inline;
 mod logical_type;
-mod resolved;
 
 use super::json::Json;
 use fixed::FixedLogicalType;
-use logical_type::LogicalType;
+use logical_type::AvroLogicalType;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -37,28 +37,28 @@ enum AvroType {
     /// Its index among the named types.
     Named(usize),
     /// A number or bytes with a logical type.
-    Logical(LogicalType),
+    Logical(AvroLogicalType),
 }
 
 /// A type with a name.
 #[derive(Debug, Clone, PartialEq)]
-struct NamedType {
+struct AvroNamedType {
     /// With its namespace.
     name: String,
     /// With their namespaces.
     aliases: Vec<String>,
-    shape: NamedKind,
+    kind: AvroNamedKind,
 }
 
 #[derive(Debug, Clone, PartialEq)]
-enum NamedKind {
-    Record(Vec<RecordField>),
+enum AvroNamedKind {
+    Record(Vec<AvroField>),
     Enum { symbols: Vec<String>, default: Option<String> },
     Fixed { size: usize, logical_type: FixedLogicalType },
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct RecordField {
+struct AvroField {
     name: String,
     aliases: Vec<String>,
     kind: AvroType,
@@ -68,7 +68,7 @@ struct RecordField {
 /// A schema.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AvroSchema {
-    names: Vec<NamedType>,
+    names: Vec<AvroNamedType>,
     root: AvroType,
 }
 
@@ -78,7 +78,7 @@ impl AvroSchema {
     /// # Errors
     /// Why it is invalid.
     pub fn parse(schema: &Json, others: &[&Json]) -> Result<AvroSchema, String> {
-        let mut parser = SchemaParser::default();
+        let mut parser = AvroSchemaParser::default();
         for other in others {
             parser.parse_type(other, "")?;
         }
@@ -86,7 +86,7 @@ impl AvroSchema {
         Ok(AvroSchema { names: parser.names, root })
     }
 
-    fn named_type(&self, index: usize) -> &NamedType {
+    fn named_type(&self, index: usize) -> &AvroNamedType {
         &self.names[index]
     }
 
@@ -118,9 +118,9 @@ impl AvroSchema {
             AvroType::Bytes | AvroType::String | AvroType::Logical(_) => JsonKind::Text,
             AvroType::Array(_) => JsonKind::List,
             AvroType::Map(_) | AvroType::Union(_) => JsonKind::Object,
-            AvroType::Named(index) => match self.named_type(*index).shape {
-                NamedKind::Record(_) => JsonKind::Object,
-                NamedKind::Enum { .. } | NamedKind::Fixed { .. } => JsonKind::Text,
+            AvroType::Named(index) => match self.named_type(*index).kind {
+                AvroNamedKind::Record(_) => JsonKind::Object,
+                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => JsonKind::Text,
             },
         }
     }
@@ -146,8 +146,8 @@ enum JsonKind {
 }
 
 /// A name with its namespace: its own, the given one, or that of the enclosing type.
-fn full_name(name: &str, given: Option<&str>, enclosing: &str) -> String {
-    let namespace = given.unwrap_or(enclosing);
+fn full_name(name: &str, explicit: Option<&str>, enclosing: &str) -> String {
+    let namespace = explicit.unwrap_or(enclosing);
     if name.contains('.') || namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") }
 }
 
@@ -177,12 +177,12 @@ fn primitive_type(name: &str) -> Option<AvroType> {
 }
 
 #[derive(Default)]
-struct SchemaParser {
-    names: Vec<NamedType>,
+struct AvroSchemaParser {
+    names: Vec<AvroNamedType>,
     indexes: BTreeMap<String, usize>,
 }
 
-impl SchemaParser {
+impl AvroSchemaParser {
     fn parse_type(&mut self, json: &Json, namespace: &str) -> Result<AvroType, String> {
         match json {
             Json::Text(name) => self.resolve_name(name, namespace),
@@ -192,9 +192,9 @@ impl SchemaParser {
                     "record" | "error" | "enum" | "fixed" => self.parse_named(name, json, namespace),
                     "array" => Ok(AvroType::Array(Box::new(self.parse_child_type(json, "items", namespace)?))),
                     "map" => Ok(AvroType::Map(Box::new(self.parse_child_type(json, "values", namespace)?))),
-                    name => Ok(LogicalType::annotate(self.resolve_name(name, namespace)?, json)),
+                    name => Ok(AvroLogicalType::apply_to_type(self.resolve_name(name, namespace)?, json)),
                 },
-                Some(nested) => Ok(LogicalType::annotate(self.parse_type(nested, namespace)?, json)),
+                Some(nested) => Ok(AvroLogicalType::apply_to_type(self.parse_type(nested, namespace)?, json)),
                 None => Err(format!("No type: {json}")),
             },
             other => Err(format!("{} is no type: {other}", other.type_name())),
@@ -251,20 +251,20 @@ impl SchemaParser {
         let namespace = namespace_of(&name).to_owned();
         let aliases = aliases(json).map(|alias| full_name(alias, None, &namespace)).collect();
         // A record may contain itself.
-        self.names.push(NamedType { name, aliases, shape: NamedKind::Record(Vec::new()) });
-        self.names[index].shape = match what {
+        self.names.push(AvroNamedType { name, aliases, kind: AvroNamedKind::Record(Vec::new()) });
+        self.names[index].kind = match what {
             "enum" => parse_enum(json)?,
             "fixed" => parse_fixed(json)?,
-            _ => NamedKind::Record(self.parse_fields(json, &namespace)?),
+            _ => AvroNamedKind::Record(self.parse_fields(json, &namespace)?),
         };
         Ok(AvroType::Named(index))
     }
 
-    fn parse_fields(&mut self, json: &Json, namespace: &str) -> Result<Vec<RecordField>, String> {
+    fn parse_fields(&mut self, json: &Json, namespace: &str) -> Result<Vec<AvroField>, String> {
         let Some(Json::List(fields)) = json.get("fields") else {
             return Err(format!("Record has no fields: {json}"));
         };
-        let mut read: Vec<RecordField> = Vec::with_capacity(fields.len());
+        let mut read: Vec<AvroField> = Vec::with_capacity(fields.len());
         let mut names = BTreeMap::new();
         for field in fields {
             let name = field.get_str("name").ok_or_else(|| format!("No field name: {field}"))?;
@@ -277,7 +277,7 @@ impl SchemaParser {
             let kind = field.get("type").ok_or_else(|| format!("No field type: {field}"))?;
             let kind = self.parse_type(kind, namespace).map_err(|reason| format!("{name}: {reason}"))?;
             let aliases = aliases(field).map(str::to_owned).collect();
-            read.push(RecordField { name: name.to_owned(), aliases, kind, default: field.get("default").cloned() });
+            read.push(AvroField { name: name.to_owned(), aliases, kind, default: field.get("default").cloned() });
         }
         Ok(read)
     }
@@ -287,7 +287,7 @@ fn aliases(json: &Json) -> impl Iterator<Item = &str> {
     json.get("aliases").map_or(&[][..], Json::items).iter().filter_map(Json::as_str)
 }
 
-fn parse_enum(json: &Json) -> Result<NamedKind, String> {
+fn parse_enum(json: &Json) -> Result<AvroNamedKind, String> {
     let Some(Json::List(symbols)) = json.get("symbols") else {
         return Err(format!("Enum has no symbols: {json}"));
     };
@@ -305,13 +305,13 @@ fn parse_enum(json: &Json) -> Result<NamedKind, String> {
     if let Some(default) = default.as_ref().filter(|default| !read.contains(default)) {
         return Err(format!("The Enum Default: {default} is not in the enum symbol set: {read:?}"));
     }
-    Ok(NamedKind::Enum { symbols: read, default })
+    Ok(AvroNamedKind::Enum { symbols: read, default })
 }
 
-fn parse_fixed(json: &Json) -> Result<NamedKind, String> {
+fn parse_fixed(json: &Json) -> Result<AvroNamedKind, String> {
     let size = json.get("size").and_then(Json::as_i64).and_then(|size| usize::try_from(size).ok());
     let size = size.ok_or_else(|| format!("Invalid or no size: {json}"))?;
-    Ok(NamedKind::Fixed { size, logical_type: FixedLogicalType::from_schema(json, size) })
+    Ok(AvroNamedKind::Fixed { size, logical_type: FixedLogicalType::from_schema(json, size) })
 }
 
 #[cfg(test)]

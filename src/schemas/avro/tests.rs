@@ -1,22 +1,22 @@
 //! Compatible and invalid schemas, and hostile schemas and records.
 
 use super::*;
-use crate::{CompatibilityContext, CompatibilityLevel, Schema, SchemaKind, SchemaSource};
+use crate::{CompatibilityLevel, CompatibilityOptions, ParsedSchema, SchemaSource, SchemaType};
 use proptest::prelude::*;
 
-fn schema(text: &str) -> Schema {
+fn schema(text: &str) -> ParsedSchema {
     let mut text = SchemaSource {
-        kind: SchemaKind::Avro,
+        kind: SchemaType::Avro,
         schema: text.to_owned(),
         references: Vec::new(),
         metadata: None,
         rule_set: None,
     };
-    Schema::parse(&mut text, &[], false).unwrap_or_else(|reason| panic!("{}: {reason}", text.schema))
+    ParsedSchema::parse(&mut text, &[], false).unwrap_or_else(|reason| panic!("{}: {reason}", text.schema))
 }
 
 fn canonical(text: &str, normalize: bool) -> String {
-    AvroSchema::canonical(&Json::parse(text).expect("JSON"), normalize)
+    AvroSchema::canonical_text(&Json::parse(text).expect("JSON"), normalize)
 }
 
 fn record(fields: &str) -> String {
@@ -113,9 +113,9 @@ fn hostile_schemas_are_compared_in_time() {
         let (schema, others) = records.split_last().expect("some");
         AvroSchema::parse(schema, &others.iter().collect::<Vec<_>>()).expect("a schema")
     };
-    let roles = CompatibilityContext { reader: "one", writer: "other", is_lenient: false };
-    assert!(chain("\"int\"").incompatibilities(&chain("\"int\""), roles).is_empty());
-    assert!(!chain("\"int\"").incompatibilities(&chain("\"string\""), roles).is_empty());
+    let context = CompatibilityOptions { reader: "one", writer: "other", is_lenient: false };
+    assert!(chain("\"int\"").incompatibilities(&chain("\"int\""), context).is_empty());
+    assert!(!chain("\"int\"").incompatibilities(&chain("\"string\""), context).is_empty());
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn the_same_schema_has_one_text() {
 }
 
 #[test]
-fn values_are_written_as_people_read_them() {
+fn values_are_decoded_to_readable_json() {
     let order = record(
         r#"{"name":"id","type":"long"},
            {"name":"city","type":["null","string"],"default":null},

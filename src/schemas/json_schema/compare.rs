@@ -5,8 +5,8 @@
 //! Invariant: a recursive reference is checked once.
 
 use super::super::json::Json;
-use super::super::{CompatibilityContext, Incompatibility};
-use super::{JsonSchema, LocatedSchema};
+use super::super::{CompatibilityOptions, Incompatibility};
+use super::{JsonSchema, SchemaInDocument};
 use kafkarium_command::decimal::Decimal;
 use std::collections::HashMap;
 
@@ -23,13 +23,13 @@ const IGNORED_IF_LENIENT: [&str; 3] = [
 ];
 
 /// A limit that a schema sets.
-fn limit<'j>(schema: &'j Json, name: &str) -> Option<&'j Decimal> {
+fn numeric_keyword<'j>(schema: &'j Json, name: &str) -> Option<&'j Decimal> {
     schema.get(name).and_then(Json::as_number)
 }
 
 /// The form of a schema.
 #[derive(Debug, Clone, PartialEq)]
-enum SchemaForm {
+enum JsonSchemaForm {
     /// Every value is valid.
     Any,
     /// No value is valid.
@@ -84,11 +84,11 @@ const VALIDATION_KEYWORDS: [&str; 36] = [
     "exclusiveMaximum",
 ];
 
-fn classify(schema: &Json) -> SchemaForm {
+fn schema_form(schema: &Json) -> JsonSchemaForm {
     const COMBINED: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];
     match schema {
-        Json::Bool(true) => return SchemaForm::Any,
-        Json::Bool(false) => return SchemaForm::Never,
+        Json::Bool(true) => return JsonSchemaForm::Any,
+        Json::Bool(false) => return JsonSchemaForm::Never,
         _ => {}
     }
     let keywords: Vec<&(String, Json)> =
@@ -100,10 +100,10 @@ fn classify(schema: &Json) -> SchemaForm {
     let combined: Vec<&str> = COMBINED.into_iter().filter(|name| schema.get(name).is_some()).collect();
     let rest = without(&COMBINED);
     match (combined.as_slice(), rest.fields().is_empty()) {
-        ([], true) => SchemaForm::Any,
-        (["anyOf"], true) => SchemaForm::Sum(parts("anyOf"), false),
-        (["oneOf"], true) => SchemaForm::Sum(parts("oneOf"), true),
-        (["not"], true) => SchemaForm::Not(schema.get("not").cloned().expect("there is one")),
+        ([], true) => JsonSchemaForm::Any,
+        (["anyOf"], true) => JsonSchemaForm::Sum(parts("anyOf"), false),
+        (["oneOf"], true) => JsonSchemaForm::Sum(parts("oneOf"), true),
+        (["not"], true) => JsonSchemaForm::Not(schema.get("not").cloned().expect("there is one")),
         ([], false) => match schema.get("type") {
             Some(Json::List(types)) => {
                 let of = |one: &Json| {
@@ -111,10 +111,10 @@ fn classify(schema: &Json) -> SchemaForm {
                     fields.insert(0, ("type".to_owned(), one.clone()));
                     Json::Object(fields)
                 };
-                SchemaForm::Sum(types.iter().map(of).collect(), false)
+                JsonSchemaForm::Sum(types.iter().map(of).collect(), false)
             }
-            Some(one) => SchemaForm::Plain(one.as_str().unwrap_or_default().to_owned()),
-            None => SchemaForm::Plain(implied_type(schema).to_owned()),
+            Some(one) => JsonSchemaForm::Plain(one.as_str().unwrap_or_default().to_owned()),
+            None => JsonSchemaForm::Plain(implied_type(schema).to_owned()),
         },
         _ => {
             let mut all = parts("allOf");
@@ -123,7 +123,7 @@ fn classify(schema: &Json) -> SchemaForm {
                 all.push(Json::object([(name, part)]));
             }
             all.extend((!rest.fields().is_empty()).then_some(rest));
-            SchemaForm::Product(all)
+            JsonSchemaForm::Product(all)
         }
     }
 }
@@ -143,10 +143,10 @@ fn implied_type(schema: &Json) -> &'static str {
     KEYWORDS_BY_TYPE.iter().find(|(_, names)| has_any(names)).map_or("", |(kind, _)| kind)
 }
 
-struct CompatibilityCheck<'a> {
+struct JsonCompatChecker<'a> {
     reader: &'a JsonSchema,
     writer: &'a JsonSchema,
-    roles: CompatibilityContext<'a>,
+    context: CompatibilityOptions<'a>,
     /// Schemas behind references, by their addresses in memory, with the first incompatibility.
     visited: HashMap<(*const Json, *const Json), Option<Incompatibility>>,
     incompatibilities: Vec<Incompatibility>,
@@ -156,31 +156,31 @@ struct CompatibilityCheck<'a> {
 
 impl JsonSchema {
     /// Why values of another schema may be invalid for this one. Empty: all are valid.
-    pub fn incompatibilities(&self, writer: &JsonSchema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(&self, writer: &JsonSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
         let (visited, incompatibilities) = (HashMap::new(), Vec::new());
-        let mut comparison =
-            CompatibilityCheck { reader: self, writer, roles, visited, incompatibilities, depth: 0, steps: 0 };
-        comparison.compare_resolved(writer.root(), self.root(), "#");
-        comparison.incompatibilities
+        let mut checker =
+            JsonCompatChecker { reader: self, writer, context, visited, incompatibilities, depth: 0, steps: 0 };
+        checker.compare_resolved(writer.root(), self.root(), "#");
+        checker.incompatibilities
     }
 }
 
 /// The documents of the writer's and the reader's schema.
-type DocumentPair = (usize, usize);
+type DocumentIndexes = (usize, usize);
 
-impl CompatibilityCheck<'_> {
-    fn report(&mut self, kind: &'static str, at: &str, reason: String) {
-        if self.roles.is_lenient && IGNORED_IF_LENIENT.contains(&kind) {
+impl JsonCompatChecker<'_> {
+    fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
+        if self.context.is_lenient && IGNORED_IF_LENIENT.contains(&kind) {
             return;
         }
         self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
     }
 
     /// Follows references on both sides, and compares each pair of targets once.
-    fn compare_resolved(&mut self, old: LocatedSchema<'_>, new: LocatedSchema<'_>, at: &str) {
+    fn compare_resolved(&mut self, old: SchemaInDocument<'_>, new: SchemaInDocument<'_>, at: &str) {
         let (writer, reader) = (self.writer, self.reader);
         let (Some(before), Some(after)) = (writer.resolve_refs(old), reader.resolve_refs(new)) else {
-            return self.report("TYPE_CHANGED", at, "a reference leads nowhere".to_owned());
+            return self.add_incompatibility("TYPE_CHANGED", at, "a reference leads nowhere".to_owned());
         };
         let documents = (before.document, after.document);
         // Only targets of references keep their address in memory, and only references can be recursive.
@@ -200,16 +200,16 @@ impl CompatibilityCheck<'_> {
         self.visited.insert(key, first);
     }
 
-    fn compare_subschemas(&mut self, old: &Json, new: &Json, documents: DocumentPair, at: &str) {
+    fn compare_subschemas(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
         self.compare_resolved(
-            LocatedSchema { schema: old, document: documents.0 },
-            LocatedSchema { schema: new, document: documents.1 },
+            SchemaInDocument { schema: old, document: documents.0 },
+            SchemaInDocument { schema: new, document: documents.1 },
             at,
         );
     }
 
     /// Whether a pair is compatible, without a report.
-    fn is_compatible(&mut self, old: &Json, new: &Json, documents: DocumentPair) -> bool {
+    fn is_compatible(&mut self, old: &Json, new: &Json, documents: DocumentIndexes) -> bool {
         let before = self.incompatibilities.len();
         self.compare_subschemas(old, new, documents, "#");
         let fits = self.incompatibilities.len() == before;
@@ -217,85 +217,94 @@ impl CompatibilityCheck<'_> {
         fits
     }
 
-    fn compare(&mut self, old: &Json, new: &Json, documents: DocumentPair, at: &str) {
+    fn compare(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
         (self.depth, self.steps) = (self.depth + 1, self.steps + 1);
         if self.depth > DEPTH_MAX || self.steps > STEPS_MAX {
-            self.report("TYPE_CHANGED", at, "the schemas are too large to compare".to_owned());
+            self.add_incompatibility("TYPE_CHANGED", at, "the schemas are too large to compare".to_owned());
         } else {
             self.compare_forms(old, new, documents, at);
         }
         self.depth -= 1;
     }
 
-    fn compare_forms(&mut self, old: &Json, new: &Json, documents: DocumentPair, at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
-        match (classify(old), classify(new)) {
-            (_, SchemaForm::Any) | (SchemaForm::Never, _) => {}
-            (SchemaForm::Sum(one, _) | SchemaForm::Product(one), _) if one.len() == 1 => {
+    fn compare_forms(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
+        let CompatibilityOptions { reader, writer, .. } = self.context;
+        match (schema_form(old), schema_form(new)) {
+            (_, JsonSchemaForm::Any) | (JsonSchemaForm::Never, _) => {}
+            (JsonSchemaForm::Sum(one, _) | JsonSchemaForm::Product(one), _) if one.len() == 1 => {
                 self.compare_subschemas(&one[0], new, documents, at)
             }
-            (_, SchemaForm::Sum(one, _) | SchemaForm::Product(one)) if one.len() == 1 => {
+            (_, JsonSchemaForm::Sum(one, _) | JsonSchemaForm::Product(one)) if one.len() == 1 => {
                 self.compare_subschemas(old, &one[0], documents, at)
             }
-            (SchemaForm::Sum(before, was_one), SchemaForm::Sum(after, is_one)) => {
+            (JsonSchemaForm::Sum(before, was_one), JsonSchemaForm::Sum(after, is_one)) => {
                 if is_one && !was_one {
-                    self.report(
+                    self.add_incompatibility(
                         "COMBINED_TYPE_CHANGED",
                         at,
                         format!("{reader} wants exactly one of its schemas to fit"),
                     );
                 } else if after.len() < before.len() {
-                    self.report(
+                    self.add_incompatibility(
                         "SUM_TYPE_NARROWED",
                         at,
                         format!("{writer} has more schemas to choose from than {reader}"),
                     );
-                } else if !self.has_matching(&before, &after, |(old, new)| (old, new), documents) {
-                    self.report(
+                } else if !self.can_match_all(&before, &after, |(old, new)| (old, new), documents) {
+                    self.add_incompatibility(
                         "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                         at,
                         format!("{reader} lacks a schema that {writer} allows"),
                     );
                 }
             }
-            (SchemaForm::Product(before), SchemaForm::Product(after)) => {
+            (JsonSchemaForm::Product(before), JsonSchemaForm::Product(after)) => {
                 if after.len() > before.len() {
-                    self.report(
+                    self.add_incompatibility(
                         "PRODUCT_TYPE_EXTENDED",
                         at,
                         format!("{reader} wants more schemas to fit than {writer}"),
                     );
-                } else if !self.has_matching(&after, &before, |(new, old)| (old, new), documents) {
-                    self.report(
+                } else if !self.can_match_all(&after, &before, |(new, old)| (old, new), documents) {
+                    self.add_incompatibility(
                         "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                         at,
                         format!("{reader} wants what {writer} does not"),
                     );
                 }
             }
-            (_, SchemaForm::Sum(after, _)) if after.iter().any(|after| self.is_compatible(old, after, documents)) => {}
-            (SchemaForm::Product(before), _)
+            (_, JsonSchemaForm::Sum(after, _))
+                if after.iter().any(|after| self.is_compatible(old, after, documents)) => {}
+            (JsonSchemaForm::Product(before), _)
                 if before.iter().any(|before| self.is_compatible(before, new, documents)) => {}
-            (SchemaForm::Not(before), SchemaForm::Not(after)) => {
+            (JsonSchemaForm::Not(before), JsonSchemaForm::Not(after)) => {
                 // Any change of a forbidden schema is incompatible.
                 if before != after {
-                    self.report("NOT_TYPE_EXTENDED", at, format!("{reader} forbids something else than {writer}"));
+                    self.add_incompatibility(
+                        "NOT_TYPE_EXTENDED",
+                        at,
+                        format!("{reader} forbids something else than {writer}"),
+                    );
                 }
             }
-            (SchemaForm::Plain(before), SchemaForm::Plain(after)) => {
+            (JsonSchemaForm::Plain(before), JsonSchemaForm::Plain(after)) => {
                 self.compare_typed((old, &before), (new, &after), documents, at)
             }
-            _ => self.report("TYPE_CHANGED", at, format!("{reader} has another kind of schema here than {writer}")),
+            _ => self.add_incompatibility(
+                "TYPE_CHANGED",
+                at,
+                format!("{reader} has another kind of schema here than {writer}"),
+            ),
         }
     }
 
     /// Whether each schema in `few` has its own match in `many`. `order` returns the writer's schema of a pair first.
-    fn has_matching(
+    fn can_match_all(
         &mut self,
         few: &[Json],
         many: &[Json],
         order: for<'j> fn((&'j Json, &'j Json)) -> (&'j Json, &'j Json),
-        documents: DocumentPair,
+        documents: DocumentIndexes,
     ) -> bool {
         let mut edges = Vec::with_capacity(few.len());
         for one in few {
@@ -309,22 +318,22 @@ impl CompatibilityCheck<'_> {
             edges.push(fitting);
         }
         let mut taken: Vec<Option<usize>> = vec![None; many.len()];
-        (0..few.len()).all(|one| augment(one, &edges, &mut taken, &mut vec![false; many.len()]))
+        (0..few.len()).all(|one| find_augmenting_path(one, &edges, &mut taken, &mut vec![false; many.len()]))
     }
 
     fn compare_typed(
         &mut self,
         (old, before): (&Json, &str),
         (new, after): (&Json, &str),
-        documents: DocumentPair,
+        documents: DocumentIndexes,
         at: &str,
     ) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         let is_wider = (before, after) == ("integer", "number") || after.is_empty();
         if before != after && !is_wider {
             let narrowed = (before, after) == ("number", "integer");
             let kind = if narrowed { "TYPE_NARROWED" } else { "TYPE_CHANGED" };
-            return self.report(kind, at, format!("{writer} has {before} here, and {reader} {after}"));
+            return self.add_incompatibility(kind, at, format!("{writer} has {before} here, and {reader} {after}"));
         }
         self.compare_enums(old, new, at);
         match after {
@@ -332,16 +341,16 @@ impl CompatibilityCheck<'_> {
                 self.compare_limits(old, new, ["minLength", "maxLength"], at);
                 if let Some(pattern) = new.get("pattern").filter(|pattern| old.get("pattern") != Some(pattern)) {
                     let kind = if old.get("pattern").is_some() { "PATTERN_CHANGED" } else { "PATTERN_ADDED" };
-                    self.report(kind, at, format!("{reader} wants text to match {pattern}"));
+                    self.add_incompatibility(kind, at, format!("{reader} wants text to match {pattern}"));
                 }
             }
             "integer" | "number" => {
                 self.compare_limits(old, new, ["minimum", "maximum"], at);
                 self.compare_limits(old, new, ["exclusiveMinimum", "exclusiveMaximum"], at);
-                let step = |schema| limit(schema, "multipleOf");
+                let step = |schema| numeric_keyword(schema, "multipleOf");
                 let is_multiple = |old: &Decimal, new| old.is_multiple_of(new) == Some(true);
                 if let Some(new) = step(new).filter(|new| !step(old).is_some_and(|old| is_multiple(old, new))) {
-                    self.report("MULTIPLE_OF_CHANGED", at, format!("{reader} wants multiples of {new}"));
+                    self.add_incompatibility("MULTIPLE_OF_CHANGED", at, format!("{reader} wants multiples of {new}"));
                 }
             }
             "array" => self.compare_arrays(old, new, documents, at),
@@ -352,39 +361,49 @@ impl CompatibilityCheck<'_> {
 
     /// Compares `enum` and `const`.
     fn compare_enums(&mut self, old: &Json, new: &Json, at: &str) {
-        let reader = self.roles.reader;
+        let reader = self.context.reader;
         let values = |schema: &Json| match (schema.get("const"), schema.get("enum")) {
             (Some(one), _) => Some(vec![one.clone()]),
             (None, some) => some.map(|some| some.items().to_vec()),
         };
         let Some(after) = values(new) else { return };
         let Some(before) = values(old) else {
-            return self.report("ENUM_ARRAY_NARROWED", at, format!("{reader} has only some of the values"));
+            return self.add_incompatibility(
+                "ENUM_ARRAY_NARROWED",
+                at,
+                format!("{reader} has only some of the values"),
+            );
         };
         let missing: Vec<Json> = before.into_iter().filter(|value| !after.contains(value)).collect();
         if !missing.is_empty() {
-            self.report("ENUM_ARRAY_NARROWED", at, format!("{reader} has no {}", Json::List(missing)));
+            self.add_incompatibility("ENUM_ARRAY_NARROWED", at, format!("{reader} has no {}", Json::List(missing)));
         }
     }
 
     /// Compares a lower and an upper limit.
-    fn compare_limits(&mut self, old: &Json, new: &Json, [least, most]: [&'static str; 2], at: &str) {
-        let reader = self.roles.reader;
-        let is_higher = limit(new, least).filter(|new| limit(old, least).is_none_or(|old| new.compare(old).is_gt()));
-        let is_lower = limit(new, most).filter(|new| limit(old, most).is_none_or(|old| new.compare(old).is_lt()));
-        for (name, limit) in [(least, is_higher), (most, is_lower)] {
+    fn compare_limits(&mut self, old: &Json, new: &Json, [min_keyword, max_keyword]: [&'static str; 2], at: &str) {
+        let reader = self.context.reader;
+        let is_higher = numeric_keyword(new, min_keyword)
+            .filter(|new| numeric_keyword(old, min_keyword).is_none_or(|old| new.compare(old).is_gt()));
+        let is_lower = numeric_keyword(new, max_keyword)
+            .filter(|new| numeric_keyword(old, max_keyword).is_none_or(|old| new.compare(old).is_lt()));
+        for (name, limit) in [(min_keyword, is_higher), (max_keyword, is_lower)] {
             if let Some(limit) = limit {
-                self.report("LIMIT_NARROWED", at, format!("{reader} has {name} {limit}, which lets in less"));
+                self.add_incompatibility(
+                    "LIMIT_NARROWED",
+                    at,
+                    format!("{reader} has {name} {limit}, which lets in less"),
+                );
             }
         }
     }
 
-    fn compare_arrays(&mut self, old: &Json, new: &Json, documents: DocumentPair, at: &str) {
-        let reader = self.roles.reader;
+    fn compare_arrays(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
+        let reader = self.context.reader;
         self.compare_limits(old, new, ["minItems", "maxItems"], at);
         let is_unique = |schema: &Json| schema.get("uniqueItems") == Some(&Json::Bool(true));
         if is_unique(new) && !is_unique(old) {
-            self.report("UNIQUE_ITEMS_ADDED", at, format!("{reader} wants each item once"));
+            self.add_incompatibility("UNIQUE_ITEMS_ADDED", at, format!("{reader} wants each item once"));
         }
         const ANY: Json = Json::Bool(true);
         let parts = |schema: &Json| match schema.get("items") {
@@ -402,8 +421,8 @@ impl CompatibilityCheck<'_> {
         self.compare_subschemas(&old_rest, &new_rest, documents, &format!("{at}/items"));
     }
 
-    fn compare_objects(&mut self, old: &Json, new: &Json, documents: DocumentPair, at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+    fn compare_objects(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         self.compare_limits(old, new, ["minProperties", "maxProperties"], at);
         let fields = |schema: &Json| schema.get("properties").map_or_else(Vec::new, |fields| fields.fields().to_vec());
         let is_required = |schema: &Json, name: &str| {
@@ -415,7 +434,7 @@ impl CompatibilityCheck<'_> {
             let before = old.get("properties").and_then(|fields| fields.get(name));
             if let Some(before) = before {
                 if is_newly_required {
-                    self.report(
+                    self.add_incompatibility(
                         "REQUIRED_ATTRIBUTE_ADDED",
                         &at,
                         format!("{reader} requires the field {name}, which {writer} may leave out"),
@@ -425,17 +444,17 @@ impl CompatibilityCheck<'_> {
                 continue;
             }
             match additional_properties(old, name) {
-                AdditionalProperties::Any if classify(after) == SchemaForm::Any => {}
+                AdditionalProperties::Any if schema_form(after) == JsonSchemaForm::Any => {}
                 AdditionalProperties::Any => {
                     let reason =
                         format!("{writer} may have a field {name} of any kind, because it lets in others than its own");
-                    self.report("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", &at, reason);
+                    self.add_incompatibility("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL", &at, reason);
                 }
                 AdditionalProperties::Some(before) => self.compare_subschemas(&before, after, documents, &at),
                 AdditionalProperties::None => {}
             }
             if is_newly_required {
-                self.report(
+                self.add_incompatibility(
                     "REQUIRED_PROPERTY_ADDED",
                     &at,
                     format!("{reader} requires the field {name}, which {writer} lacks"),
@@ -449,18 +468,18 @@ impl CompatibilityCheck<'_> {
             match additional_properties(new, name) {
                 AdditionalProperties::Any => {}
                 AdditionalProperties::Some(after) => self.compare_subschemas(before, &after, documents, &at),
-                AdditionalProperties::None if classify(before) == SchemaForm::Never => {}
+                AdditionalProperties::None if schema_form(before) == JsonSchemaForm::Never => {}
                 AdditionalProperties::None => {
                     let reason = format!("{writer} has the field {name}, and {reader} lets in no others than its own");
-                    self.report("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", &at, reason);
+                    self.add_incompatibility("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", &at, reason);
                 }
             }
         }
         let others = |schema: &Json| schema.get("additionalProperties").cloned().unwrap_or(Json::Bool(true));
         let (before, after) = (others(old), others(new));
-        if classify(&after) == SchemaForm::Never && classify(&before) != SchemaForm::Never {
+        if schema_form(&after) == JsonSchemaForm::Never && schema_form(&before) != JsonSchemaForm::Never {
             let reason = format!("{writer} lets in other fields than its own, and {reader} does not");
-            self.report("ADDITIONAL_PROPERTIES_REMOVED", at, reason);
+            self.add_incompatibility("ADDITIONAL_PROPERTIES_REMOVED", at, reason);
         } else {
             self.compare_subschemas(&before, &after, documents, &format!("{at}/additionalProperties"));
         }
@@ -487,12 +506,12 @@ fn additional_properties(schema: &Json, name: &str) -> AdditionalProperties {
 }
 
 /// Finds a match for one schema, and another match for the one that it replaces (Kuhn's algorithm).
-fn augment(one: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: &mut [bool]) -> bool {
+fn find_augmenting_path(one: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: &mut [bool]) -> bool {
     for &other in &edges[one] {
         if std::mem::replace(&mut tried[other], true) {
             continue;
         }
-        if taken[other].is_none_or(|holder| augment(holder, edges, taken, tried)) {
+        if taken[other].is_none_or(|holder| find_augmenting_path(holder, edges, taken, tried)) {
             taken[other] = Some(one);
             return true;
         }

@@ -45,8 +45,8 @@ impl JsonSchema {
         Ok(read)
     }
 
-    fn root(&self) -> LocatedSchema<'_> {
-        LocatedSchema { schema: &self.documents[0].1, document: 0 }
+    fn root(&self) -> SchemaInDocument<'_> {
+        SchemaInDocument { schema: &self.documents[0].1, document: 0 }
     }
 
     /// Checks that types are known and references have a target.
@@ -90,7 +90,7 @@ impl JsonSchema {
     }
 
     /// The target of a reference in a document.
-    fn resolve_reference(&self, reference: &str, from: usize) -> Option<LocatedSchema<'_>> {
+    fn resolve_reference(&self, reference: &str, from: usize) -> Option<SchemaInDocument<'_>> {
         let (name, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let (document, root) =
             if name.is_empty() { (from, &self.documents[from].1) } else { self.find_document(name, from)? };
@@ -105,13 +105,13 @@ impl JsonSchema {
         } else {
             find_anchor(root, fragment)?
         };
-        Some(LocatedSchema { schema, document })
+        Some(SchemaInDocument { schema, document })
     }
 
     /// The document or the schema with a name: that of a registered reference, or its own `$id`, which may be relative to that of the document with the
     /// reference.
     fn find_document(&self, name: &str, from: usize) -> Option<(usize, &Json)> {
-        if let Some(document) = self.documents.iter().position(|(called, _)| called == name) {
+        if let Some(document) = self.documents.iter().position(|(named, _)| named == name) {
             return Some((document, &self.documents[document].1));
         }
         let wanted = resolve_uri(schema_id(&self.documents[from].1).unwrap_or_default(), name);
@@ -122,7 +122,7 @@ impl JsonSchema {
     }
 
     /// Follows references to a schema without one.
-    fn resolve_refs<'a>(&'a self, mut located: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
+    fn resolve_refs<'a>(&'a self, mut located: SchemaInDocument<'a>) -> Option<SchemaInDocument<'a>> {
         for _ in 0..REFERENCE_CHAIN_MAX {
             let Some(reference) = located.schema.get_str("$ref") else { return Some(located) };
             located = self.resolve_reference(reference, located.document)?;
@@ -153,15 +153,15 @@ impl JsonSchema {
 
 /// A schema, and the document for its references.
 #[derive(Debug, Clone, Copy)]
-struct LocatedSchema<'a> {
+struct SchemaInDocument<'a> {
     schema: &'a Json,
     document: usize,
 }
 
-impl<'a> LocatedSchema<'a> {
+impl<'a> SchemaInDocument<'a> {
     /// A schema inside this one.
-    fn subschema(self, schema: &'a Json) -> LocatedSchema<'a> {
-        LocatedSchema { schema, ..self }
+    fn subschema(self, schema: &'a Json) -> SchemaInDocument<'a> {
+        SchemaInDocument { schema, ..self }
     }
 }
 

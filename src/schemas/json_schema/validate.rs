@@ -5,7 +5,7 @@
 
 use super::super::SchemaError;
 use super::super::json::Json;
-use super::{JsonSchema, LocatedSchema, declared_types};
+use super::{JsonSchema, SchemaInDocument, declared_types};
 use kafkarium_command::decimal::Decimal;
 use std::cmp::Ordering;
 use std::collections::HashSet;
@@ -15,7 +15,7 @@ const DEPTH_MAX: usize = 200;
 /// The most comparisons for one value: some schemas double them at each level.
 const STEPS_MAX: usize = 1_000_000;
 
-struct Validator<'a> {
+struct JsonValidator<'a> {
     schema: &'a JsonSchema,
     depth: usize,
     steps: usize,
@@ -61,16 +61,16 @@ impl JsonSchema {
     /// # Errors
     /// What is invalid, and why.
     pub(super) fn validate(&self, value: &Json) -> ValidationResult {
-        Validator { schema: self, depth: 0, steps: 0 }.validate_value(self.root(), value)
+        JsonValidator { schema: self, depth: 0, steps: 0 }.validate_value(self.root(), value)
     }
 }
 
-impl<'a> Validator<'a> {
-    fn is_valid(&mut self, located: LocatedSchema<'a>, value: &Json) -> bool {
+impl<'a> JsonValidator<'a> {
+    fn is_valid(&mut self, located: SchemaInDocument<'a>, value: &Json) -> bool {
         self.validate_value(located, value).is_ok()
     }
 
-    fn validate_value(&mut self, located: LocatedSchema<'a>, value: &Json) -> ValidationResult {
+    fn validate_value(&mut self, located: SchemaInDocument<'a>, value: &Json) -> ValidationResult {
         self.steps += 1;
         if self.steps > STEPS_MAX || self.depth > DEPTH_MAX {
             return invalid("its schema leads into itself too often to check it".to_owned());
@@ -86,7 +86,7 @@ impl<'a> Validator<'a> {
         done
     }
 
-    fn validate_keywords(&mut self, located: LocatedSchema<'a>, value: &Json) -> ValidationResult {
+    fn validate_keywords(&mut self, located: SchemaInDocument<'a>, value: &Json) -> ValidationResult {
         let schema = located.schema;
         if let Some(reference) = schema.get_str("$ref") {
             let found = self.schema.resolve_reference(reference, located.document);
@@ -115,7 +115,7 @@ impl<'a> Validator<'a> {
         self.validate_combinators(located, value)
     }
 
-    fn validate_combinators(&mut self, located: LocatedSchema<'a>, value: &Json) -> ValidationResult {
+    fn validate_combinators(&mut self, located: SchemaInDocument<'a>, value: &Json) -> ValidationResult {
         let schema = located.schema;
         let parts = |name: &str| schema.get(name).map(Json::items);
         for part in parts("allOf").unwrap_or_default() {
@@ -156,7 +156,7 @@ impl<'a> Validator<'a> {
         Ok(())
     }
 
-    fn validate_array(&mut self, located: LocatedSchema<'a>, items: &[Json]) -> ValidationResult {
+    fn validate_array(&mut self, located: SchemaInDocument<'a>, items: &[Json]) -> ValidationResult {
         let schema = located.schema;
         validate_count(schema, "minItems", "maxItems", items.len(), "items")?;
         // Before 2020 `items` could be a list of schemas, with `additionalItems` for the rest.
@@ -179,7 +179,7 @@ impl<'a> Validator<'a> {
         }
         if schema.get("uniqueItems") == Some(&Json::Bool(true)) {
             let mut seen = HashSet::new();
-            if let Some(item) = items.iter().find(|item| !seen.insert(item.sorted().to_string())) {
+            if let Some(item) = items.iter().find(|item| !seen.insert(item.with_sorted_keys().to_string())) {
                 return invalid(format!("{item} is there twice"));
             }
         }
@@ -188,7 +188,7 @@ impl<'a> Validator<'a> {
 
     fn validate_object(
         &mut self,
-        located: LocatedSchema<'a>,
+        located: SchemaInDocument<'a>,
         value: &Json,
         fields: &[(String, Json)],
     ) -> ValidationResult {
@@ -240,12 +240,12 @@ impl<'a> Validator<'a> {
 }
 
 /// Whether a count is within limits.
-fn validate_count(schema: &Json, least: &str, most: &str, count: usize, what: &str) -> ValidationResult {
+fn validate_count(schema: &Json, min_keyword: &str, max_keyword: &str, count: usize, what: &str) -> ValidationResult {
     let number = Decimal::from(i64::try_from(count).unwrap_or(i64::MAX));
     let order = |name: &str| schema.get(name).and_then(Json::as_number).map(|limit| (number.compare(limit), limit));
-    match (order(least), order(most)) {
-        (Some((Ordering::Less, least)), _) => invalid(format!("{count} {what} are fewer than {least}")),
-        (_, Some((Ordering::Greater, most))) => invalid(format!("{count} {what} are more than {most}")),
+    match (order(min_keyword), order(max_keyword)) {
+        (Some((Ordering::Less, min_keyword)), _) => invalid(format!("{count} {what} are fewer than {min_keyword}")),
+        (_, Some((Ordering::Greater, max_keyword))) => invalid(format!("{count} {what} are more than {max_keyword}")),
         _ => Ok(()),
     }
 }

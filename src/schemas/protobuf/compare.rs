@@ -3,35 +3,39 @@
 //!
 //! Invariant: each pair of messages is compared once, also if they refer to each other.
 
-use super::super::{CompatibilityContext, Incompatibility};
+use super::super::{CompatibilityOptions, Incompatibility};
 use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 use std::collections::{BTreeMap, HashSet};
 
-struct CompatibilityCheck<'a> {
-    roles: CompatibilityContext<'a>,
+struct ProtoCompatChecker<'a> {
+    context: CompatibilityOptions<'a>,
     visited: HashSet<(String, String)>,
     incompatibilities: Vec<Incompatibility>,
 }
 
 impl ProtobufSchema {
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn incompatibilities(&self, writer: &ProtobufSchema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
-        let mut comparison = CompatibilityCheck { roles, visited: HashSet::new(), incompatibilities: Vec::new() };
+    pub fn incompatibilities(
+        &self,
+        writer: &ProtobufSchema,
+        context: CompatibilityOptions<'_>,
+    ) -> Vec<Incompatibility> {
+        let mut checker = ProtoCompatChecker { context, visited: HashSet::new(), incompatibilities: Vec::new() };
         let (old, new) = (writer.file.package_name(), self.file.package_name());
         if old != new {
-            let reason = format!("{} has the package {old:?}, and {} {new:?}", roles.writer, roles.reader);
-            comparison.report("PACKAGE_CHANGED", "/", reason);
+            let reason = format!("{} has the package {old:?}, and {} {new:?}", context.writer, context.reader);
+            checker.add_incompatibility("PACKAGE_CHANGED", "/", reason);
         }
-        comparison.compare_messages(writer.file.messages().collect(), self.file.messages().collect(), "");
-        comparison.incompatibilities
+        checker.compare_messages(writer.file.messages().collect(), self.file.messages().collect(), "");
+        checker.incompatibilities
     }
 }
 
 /// Types with the same encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum EncodingClass {
+enum WireTypeGroup {
     Number,
     Signed,
     Text,
@@ -42,16 +46,16 @@ enum EncodingClass {
     Message,
 }
 
-fn encoding_class(kind: &Kind) -> EncodingClass {
+fn wire_type_group(kind: &Kind) -> WireTypeGroup {
     match kind {
-        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => EncodingClass::Number,
-        Kind::Sint32 | Kind::Sint64 => EncodingClass::Signed,
-        Kind::String | Kind::Bytes => EncodingClass::Text,
-        Kind::Fixed32 | Kind::Sfixed32 => EncodingClass::Fixed32,
-        Kind::Fixed64 | Kind::Sfixed64 => EncodingClass::Fixed64,
-        Kind::Float => EncodingClass::Float,
-        Kind::Double => EncodingClass::Double,
-        Kind::Message(_) => EncodingClass::Message,
+        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => WireTypeGroup::Number,
+        Kind::Sint32 | Kind::Sint64 => WireTypeGroup::Signed,
+        Kind::String | Kind::Bytes => WireTypeGroup::Text,
+        Kind::Fixed32 | Kind::Sfixed32 => WireTypeGroup::Fixed32,
+        Kind::Fixed64 | Kind::Sfixed64 => WireTypeGroup::Fixed64,
+        Kind::Float => WireTypeGroup::Float,
+        Kind::Double => WireTypeGroup::Double,
+        Kind::Message(_) => WireTypeGroup::Message,
     }
 }
 
@@ -76,8 +80,8 @@ fn local_name(message: &MessageDescriptor) -> &str {
     name.strip_prefix(message.package_name()).map_or(name, |name| name.trim_start_matches('.'))
 }
 
-impl CompatibilityCheck<'_> {
-    fn report(&mut self, kind: &'static str, at: &str, reason: String) {
+impl ProtoCompatChecker<'_> {
+    fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
         self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
     }
 
@@ -87,9 +91,13 @@ impl CompatibilityCheck<'_> {
             match new.iter().find(|other| other.name() == message.name()) {
                 Some(other) => self.compare_message(message, other, &at),
                 None => {
-                    let reason =
-                        format!("{} lacks the message {} of {}", self.roles.reader, message.name(), self.roles.writer);
-                    self.report("MESSAGE_REMOVED", &at, reason);
+                    let reason = format!(
+                        "{} lacks the message {} of {}",
+                        self.context.reader,
+                        message.name(),
+                        self.context.writer
+                    );
+                    self.add_incompatibility("MESSAGE_REMOVED", &at, reason);
                 }
             }
         }
@@ -104,13 +112,13 @@ impl CompatibilityCheck<'_> {
         };
         let (before, after) = (by_number(old), by_number(new));
         self.compare_oneofs(&before, new, at);
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
             let (at, name) = (format!("{at}/{number}"), field.name());
             if let Some(other) = after.get(number) {
                 self.compare_field(field, other, &at);
             } else if field.is_required() {
-                self.report(
+                self.add_incompatibility(
                     "REQUIRED_FIELD_REMOVED",
                     &at,
                     format!("{reader} lacks the required field {name} of {writer}"),
@@ -121,7 +129,7 @@ impl CompatibilityCheck<'_> {
                 let is_left = new.oneofs().any(|other| other.name() == choice)
                     || others.any(|other| after.contains_key(&other.number()));
                 if is_left {
-                    self.report(
+                    self.add_incompatibility(
                         "ONEOF_FIELD_REMOVED",
                         &at,
                         format!("{reader} lacks {name} in {choice}, which {writer} allows"),
@@ -133,7 +141,7 @@ impl CompatibilityCheck<'_> {
             after.iter().filter(|(number, field)| field.is_required() && !before.contains_key(*number))
         {
             let reason = format!("{reader} requires the field {}, which {writer} lacks", field.name());
-            self.report("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), reason);
+            self.add_incompatibility("REQUIRED_FIELD_ADDED", &format!("{at}/{number}"), reason);
         }
         self.compare_messages(old.child_messages().collect(), new.child_messages().collect(), at);
     }
@@ -152,21 +160,22 @@ impl CompatibilityCheck<'_> {
                 let kind = if moved > 1 { "MULTIPLE_FIELDS_MOVED_TO_ONEOF" } else { "FIELD_MOVED_TO_EXISTING_ONEOF" };
                 let reason = format!(
                     "{} may have several fields of which {} has one alone",
-                    self.roles.writer, self.roles.reader
+                    self.context.writer, self.context.reader
                 );
-                self.report(kind, &format!("{at}/{}", choice.name()), reason);
+                self.add_incompatibility(kind, &format!("{at}/{}", choice.name()), reason);
             }
         }
     }
 
     fn compare_field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
-        let CompatibilityContext { reader, writer, .. } = self.roles;
+        let CompatibilityOptions { reader, writer, .. } = self.context;
         let name = new.name();
         let (before, after) = (old.kind(), new.kind());
         if old.is_map() != new.is_map()
-            || (encoding_class(&before) == EncodingClass::Message) != (encoding_class(&after) == EncodingClass::Message)
+            || (wire_type_group(&before) == WireTypeGroup::Message)
+                != (wire_type_group(&after) == WireTypeGroup::Message)
         {
-            return self.report(
+            return self.add_incompatibility(
                 "FIELD_KIND_CHANGED",
                 at,
                 format!("{name} is a message or a map in one of the schemas alone"),
@@ -185,21 +194,21 @@ impl CompatibilityCheck<'_> {
             } else {
                 let reason =
                     format!("{name} is a {} for {writer}, and a {} for {reader}", local_name(one), local_name(other));
-                self.report("FIELD_NAMED_TYPE_CHANGED", at, reason);
+                self.add_incompatibility("FIELD_NAMED_TYPE_CHANGED", at, reason);
             }
             return;
         }
-        if encoding_class(&before) != encoding_class(&after) {
+        if wire_type_group(&before) != wire_type_group(&after) {
             let reason = format!("{name} is written as {before:?} by {writer}, and {reader} reads {after:?}");
-            return self.report("FIELD_SCALAR_KIND_CHANGED", at, reason);
+            return self.add_incompatibility("FIELD_SCALAR_KIND_CHANGED", at, reason);
         }
         let labels = (explicit_label(old), explicit_label(new));
-        if encoding_class(&after) != EncodingClass::Text
+        if wire_type_group(&after) != WireTypeGroup::Text
             && labels.0.is_some()
             && labels.1.is_some()
             && labels.0 != labels.1
         {
-            self.report(
+            self.add_incompatibility(
                 "FIELD_NUMERIC_LABEL_CHANGED",
                 at,
                 format!("{name} has another label in {reader} than in {writer}"),

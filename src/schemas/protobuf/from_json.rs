@@ -4,7 +4,7 @@
 
 use super::super::SchemaError;
 use super::super::json::Json;
-use super::{is_valid_duration, is_valid_timestamp, type_name};
+use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
 use base64::alphabet::{STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -63,17 +63,17 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
             let chosen = descriptor.get_field(number).expect("each kind has a field");
             message.set_field(&chosen, parse_field(&chosen, json)?);
         }
-        (_, Json::Object(given)) => parse_fields(&mut message, given)?,
+        (_, Json::Object(members)) => parse_fields(&mut message, members)?,
         (_, other) => return invalid(format!("{} is no {}", other.type_name(), descriptor.full_name())),
     }
     Ok(message)
 }
 
-fn parse_fields(message: &mut DynamicMessage, given: &[(String, Json)]) -> ParseResult<()> {
+fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
     let descriptor = message.descriptor();
     let mut seen = HashSet::new();
-    for (name, json) in given {
+    for (name, json) in members {
         let found = descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name));
         let Some(found) = found else {
             let Some(extension) = descriptor.get_extension_by_json_name(name) else {
@@ -82,7 +82,7 @@ fn parse_fields(message: &mut DynamicMessage, given: &[(String, Json)]) -> Parse
             let value = if extension.is_list() {
                 parse_list(&extension.kind(), json)
             } else {
-                parse_single(&extension.kind(), json)
+                parse_singular_value(&extension.kind(), json)
             };
             message.set_extension(&extension, value.map_err(|error| error.in_field(name))?);
             continue;
@@ -108,17 +108,17 @@ fn parse_fields(message: &mut DynamicMessage, given: &[(String, Json)]) -> Parse
     Ok(())
 }
 
-fn parse_any(message: &mut DynamicMessage, given: &[(String, Json)]) -> ParseResult<()> {
+fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
-    let Some(url) = given.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type")) else {
-        return if given.is_empty() { Ok(()) } else { invalid("an Any names its type in `@type`".to_owned()) };
+    let Some(url) = members.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type")) else {
+        return if members.is_empty() { Ok(()) } else { invalid("an Any names its type in `@type`".to_owned()) };
     };
-    let rest: Vec<(String, Json)> = given.iter().filter(|(name, _)| name != "@type").cloned().collect();
+    let rest: Vec<(String, Json)> = members.iter().filter(|(name, _)| name != "@type").cloned().collect();
     let only = match rest.as_slice() {
         [(name, value)] if name == "value" => Some(value),
         _ => None,
     };
-    let bytes = match (message.descriptor().parent_pool().get_message_by_name(type_name(url)), only) {
+    let bytes = match (message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url)), only) {
         (Some(known), Some(value)) if known.package_name() == "google.protobuf" => {
             self::parse_message(&known, value)?.encode_to_vec().into()
         }
@@ -157,8 +157,9 @@ fn decode_base64(text: &str) -> ParseResult<Bytes> {
 
 fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
     let Json::List(items) = json else { return invalid(format!("{} is no list", json.type_name())) };
-    let item =
-        |(index, json): (usize, &Json)| parse_single(kind, json).map_err(|error| error.in_field(&index.to_string()));
+    let item = |(index, json): (usize, &Json)| {
+        parse_singular_value(kind, json).map_err(|error| error.in_field(&index.to_string()))
+    };
     items.iter().enumerate().map(item).collect::<ParseResult<Vec<Value>>>().map(Value::List)
 }
 
@@ -167,20 +168,22 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
         return parse_list(&field.kind(), json);
     }
     if !field.is_map() {
-        return parse_single(&field.kind(), json);
+        return parse_singular_value(&field.kind(), json);
     }
-    let Json::Object(given) = json else { return invalid(format!("{} is no map", json.type_name())) };
+    let Json::Object(members) = json else { return invalid(format!("{} is no map", json.type_name())) };
     let kind = field.kind();
     let entry = kind.as_message().expect("a map's entries are messages");
     let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
-    let mut entries = HashMap::with_capacity(given.len());
-    for (name, json) in given {
+    let mut entries = HashMap::with_capacity(members.len());
+    for (name, json) in members {
         let inside = |error: SchemaError| error.in_field(name);
         let key = match (&keys, name.as_str()) {
             (Kind::Bool, "true" | "false") => MapKey::Bool(name == "true"),
-            (_, name) => parse_single(&keys, &Json::from(name)).map_err(inside)?.into_map_key().expect("it is one"),
+            (_, name) => {
+                parse_singular_value(&keys, &Json::from(name)).map_err(inside)?.into_map_key().expect("it is one")
+            }
         };
-        if entries.insert(key, parse_single(&values, json).map_err(inside)?).is_some() {
+        if entries.insert(key, parse_singular_value(&values, json).map_err(inside)?).is_some() {
             return invalid(format!("the key {name} is there twice"));
         }
     }
@@ -191,7 +194,7 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
 fn parse_integer<T: std::str::FromStr>(json: &Json) -> Option<T> {
     match json {
         Json::Text(text) => text.parse().ok(),
-        Json::Number(number) => number.text().parse().ok().or_else(|| {
+        Json::Number(number) => number.as_str().parse().ok().or_else(|| {
             // Floats are exact up to here.
             const EXACT: f64 = 9_007_199_254_740_992.0;
             let value = Some(number.to_f64()).filter(|value| number.is_integer() && value.abs() <= EXACT)?;
@@ -209,7 +212,7 @@ fn parse_float(json: &Json) -> Option<f64> {
     }
 }
 
-fn parse_single(kind: &Kind, json: &Json) -> ParseResult<Value> {
+fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
     let value = match (kind, json) {
         (Kind::Double, json) => parse_float(json).map(Value::F64),
         (Kind::Float, json) => {

@@ -36,7 +36,7 @@ pub struct ProtobufSchema {
 }
 
 /// An error with all its causes.
-fn error_chain(error: &dyn Error) -> String {
+fn format_error_chain(error: &dyn Error) -> String {
     let mut message = error.to_string();
     let mut next = error.source();
     while let Some(error) = next {
@@ -50,7 +50,7 @@ fn error_chain(error: &dyn Error) -> String {
 }
 
 /// The message type of an `Any`: the text after the last slash.
-fn type_name(url: &str) -> &str {
+fn type_name_from_url(url: &str) -> &str {
     url.rsplit('/').next().unwrap_or(url)
 }
 
@@ -79,8 +79,8 @@ fn rename_descriptor(bytes: &[u8], name: &str) -> Result<Vec<u8>, String> {
     let mut rest = bytes;
     while !rest.is_empty() {
         let before = rest;
-        let (field, kind) = decode_key(&mut rest).map_err(|error| error_chain(&error))?;
-        skip_field(kind, field, &mut rest, DecodeContext::default()).map_err(|error| error_chain(&error))?;
+        let (field, kind) = decode_key(&mut rest).map_err(|error| format_error_chain(&error))?;
+        skip_field(kind, field, &mut rest, DecodeContext::default()).map_err(|error| format_error_chain(&error))?;
         if field != NAME_FIELD && field != SOURCE_FIELD {
             renamed.extend_from_slice(&before[..before.len() - rest.len()]);
         }
@@ -92,11 +92,11 @@ fn rename_descriptor(bytes: &[u8], name: &str) -> Result<Vec<u8>, String> {
 fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
     let bytes = decode_descriptor(text).map(|bytes| rename_descriptor(&bytes, name)).transpose()?;
     let file = match &bytes {
-        Some(bytes) => FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| error_chain(&error))?,
+        Some(bytes) => FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?,
         None => parser::parse(name, text)?,
     };
     for imported in &file.dependency {
-        if let Some(source) = builtin::source(imported).filter(|_| pool.get_file_by_name(imported).is_none()) {
+        if let Some(source) = builtin::builtin_source(imported).filter(|_| pool.get_file_by_name(imported).is_none()) {
             add_file(pool, imported, &source)?;
         }
     }
@@ -105,7 +105,7 @@ fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), Str
         Some(bytes) => pool.decode_file_descriptor_proto(bytes.as_slice()),
         None => pool.add_file_descriptor_proto(file),
     };
-    added.map_err(|error| error_chain(&error))
+    added.map_err(|error| format_error_chain(&error))
 }
 
 impl ProtobufSchema {
@@ -128,7 +128,7 @@ impl ProtobufSchema {
         if declared + file.public_dependencies().len() == 0 {
             return Err("there is no message in it".to_owned());
         }
-        let source = decode_descriptor(text).and_then(|_| equivalent_source(&file, before));
+        let source = decode_descriptor(text).and_then(|_| round_trip_source(&file, before));
         Ok((ProtobufSchema { file }, source.unwrap_or_else(|| text.to_owned())))
     }
 
@@ -143,7 +143,7 @@ impl ProtobufSchema {
     }
 
     /// The file with the messages: the imported one if this one only has a public import.
-    fn message_file(&self) -> FileDescriptor {
+    fn file_with_messages(&self) -> FileDescriptor {
         let mut imported = self.file.public_dependencies();
         match (self.file.messages().len(), imported.next(), imported.next()) {
             (0, Some(only), None) => only,
@@ -153,19 +153,19 @@ impl ProtobufSchema {
 
     /// The message type of a record, and the rest of the record.
     fn read_message_type<'b>(&self, mut bytes: &'b [u8]) -> Result<(MessageDescriptor, &'b [u8]), SchemaError> {
-        let count = read_index(&mut bytes)?;
+        let count = read_message_index(&mut bytes)?;
         if count > DEPTH_MAX {
             return Err(SchemaError::new(format!("a message does not stand in {count} others")));
         }
         let mut indexes = vec![0; usize::from(count == 0)];
         for _ in 0..count {
-            indexes.push(read_index(&mut bytes)?);
+            indexes.push(read_message_index(&mut bytes)?);
         }
         let mut found: Option<MessageDescriptor> = None;
         for index in &indexes {
             let index = usize::try_from(*index).unwrap_or(usize::MAX);
             let next = match &found {
-                None => self.message_file().messages().nth(index),
+                None => self.file_with_messages().messages().nth(index),
                 // Java's clients do not count map entries, which are never records themselves.
                 Some(outer) => outer
                     .child_messages()
@@ -186,7 +186,8 @@ impl ProtobufSchema {
         let (message, bytes) = self.read_message_type(bytes)?;
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
-        let message = message.map_err(|error| SchemaError::new(format!("it is no {name}: {}", error_chain(&error))))?;
+        let message =
+            message.map_err(|error| SchemaError::new(format!("it is no {name}: {}", format_error_chain(&error))))?;
         Ok(to_json::to_json(&message, bytes.len()))
     }
 
@@ -195,7 +196,7 @@ impl ProtobufSchema {
     /// # Errors
     /// Why it does not fit.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
-        let message = self.message_file().messages().next();
+        let message = self.file_with_messages().messages().next();
         let message = message.ok_or_else(|| SchemaError::new("its schema has no message".to_owned()))?;
         let message = from_json::parse_message(&message, value)?;
         // The first message is so common that its path is a single byte.
@@ -204,14 +205,14 @@ impl ProtobufSchema {
 }
 
 /// The source of a file, if it gives the same file when parsed.
-fn equivalent_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
+fn round_trip_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
     let text = print::print_file(file);
     add_file(&mut pool, MAIN_FILE_NAME, &text).ok()?;
     (pool.get_file_by_name(MAIN_FILE_NAME)?.encode_to_vec() == file.encode_to_vec()).then_some(text)
 }
 
 /// An index in zigzag encoding. It is never negative.
-fn read_index(bytes: &mut &[u8]) -> Result<u64, SchemaError> {
+fn read_message_index(bytes: &mut &[u8]) -> Result<u64, SchemaError> {
     // Nine bytes have 63 bits, so no bit is dropped.
     let index = varint::take_i64(bytes, 9).map_err(|_| SchemaError::new("it does not name its message".to_owned()))?;
     u64::try_from(index).map_err(|_| SchemaError::new("its message has no place".to_owned()))

@@ -11,34 +11,34 @@ use prost_reflect::{
 use std::fmt::Write;
 
 /// Writes lines with the indentation of their level.
-struct SourceWriter {
+struct ProtoSourceWriter {
     text: String,
     depth: usize,
     is_proto3: bool,
 }
 
-impl SourceWriter {
+impl ProtoSourceWriter {
     fn write_line(&mut self, line: &str) {
         let _ = writeln!(self.text, "{:width$}{line}", "", width = 2 * self.depth);
     }
 
-    fn write_block(&mut self, head: &str, inside: impl FnOnce(&mut SourceWriter)) {
+    fn write_block(&mut self, head: &str, body: impl FnOnce(&mut ProtoSourceWriter)) {
         self.write_line(&format!("{head} {{"));
         self.depth += 1;
-        inside(self);
+        body(self);
         self.depth -= 1;
         self.write_line("}");
     }
 
-    fn write_options(&mut self, of: &DynamicMessage) {
-        format_options(of).iter().for_each(|option| self.write_line(&format!("option {option};")));
+    fn write_options(&mut self, options: &DynamicMessage) {
+        format_options(options).iter().for_each(|option| self.write_line(&format!("option {option};")));
     }
 }
 
 pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
     let file = descriptor.file_descriptor_proto();
     let is_proto3 = file.syntax() == "proto3";
-    let mut out = SourceWriter { text: String::new(), depth: 0, is_proto3 };
+    let mut out = ProtoSourceWriter { text: String::new(), depth: 0, is_proto3 };
     out.write_line(&format!("syntax = \"{}\";", if is_proto3 { "proto3" } else { "proto2" }));
     if !file.package().is_empty() {
         out.write_line(&format!("package {};", file.package()));
@@ -52,7 +52,7 @@ pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
         } else {
             ""
         };
-        out.write_line(&format!("import {modifier}{};", quoted(name.as_bytes())));
+        out.write_line(&format!("import {modifier}{};", quote_string(name.as_bytes())));
     }
     out.write_options(&descriptor.options());
     descriptor.messages().for_each(|inner| print_message(&inner, &mut out));
@@ -66,7 +66,7 @@ pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
 }
 
 /// A string in quotes, with escape sequences for special characters.
-fn quoted(bytes: &[u8]) -> String {
+fn quote_string(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains(char::is_control) => {
             format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
@@ -76,18 +76,18 @@ fn quoted(bytes: &[u8]) -> String {
 }
 
 /// The options that are set, each as `NAME = VALUE`.
-fn format_options(of: &DynamicMessage) -> Vec<String> {
+fn format_options(options: &DynamicMessage) -> Vec<String> {
     let mut found = Vec::new();
-    collect_options(of, "", &mut found);
+    collect_options(options, "", &mut found);
     found
 }
 
-fn collect_options(of: &DynamicMessage, before: &str, found: &mut Vec<String>) {
-    for (field, value) in of.fields().filter(|(field, _)| !(before.is_empty() && field.name() == "map_entry")) {
-        collect_option(&format!("{before}{}", field.name()), value, &field.kind(), found);
+fn collect_options(options: &DynamicMessage, prefix: &str, found: &mut Vec<String>) {
+    for (field, value) in options.fields().filter(|(field, _)| !(prefix.is_empty() && field.name() == "map_entry")) {
+        collect_option(&format!("{prefix}{}", field.name()), value, &field.kind(), found);
     }
-    for (extension, value) in of.extensions() {
-        collect_option(&format!("{before}(.{})", extension.full_name()), value, &extension.kind(), found);
+    for (extension, value) in options.extensions() {
+        collect_option(&format!("{prefix}(.{})", extension.full_name()), value, &extension.kind(), found);
     }
 }
 
@@ -100,8 +100,8 @@ fn collect_option(name: &str, value: &Value, kind: &Kind, found: &mut Vec<String
         Value::U64(value) => value.to_string(),
         Value::F32(value) => value.to_string(),
         Value::F64(value) => value.to_string(),
-        Value::String(text) => quoted(text.as_bytes()),
-        Value::Bytes(bytes) => quoted(bytes),
+        Value::String(text) => quote_string(text.as_bytes()),
+        Value::Bytes(bytes) => quote_string(bytes),
         Value::EnumNumber(number) => {
             let value = kind.as_enum().and_then(|kind| kind.get_value(*number));
             value.map_or_else(|| number.to_string(), |value| value.name().to_owned())
@@ -118,14 +118,17 @@ fn is_map_entry(message: &DescriptorProto) -> bool {
     message.options.as_ref().is_some_and(|options| options.map_entry())
 }
 
-fn print_message(descriptor: &MessageDescriptor, out: &mut SourceWriter) {
+fn print_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
     let message = descriptor.descriptor_proto();
     out.write_block(&format!("message {}", message.name()), |out| {
         out.write_options(&descriptor.options());
         for range in &message.reserved_range {
             out.write_line(&format!("reserved {} to {};", range.start(), range.end() - 1));
         }
-        message.reserved_name.iter().for_each(|name| out.write_line(&format!("reserved {};", quoted(name.as_bytes()))));
+        message
+            .reserved_name
+            .iter()
+            .for_each(|name| out.write_line(&format!("reserved {};", quote_string(name.as_bytes()))));
         for range in &message.extension_range {
             out.write_line(&format!("extensions {} to {};", range.start(), range.end() - 1));
         }
@@ -134,7 +137,7 @@ fn print_message(descriptor: &MessageDescriptor, out: &mut SourceWriter) {
             .filter(|inner| !inner.is_map_entry())
             .for_each(|inner| self::print_message(&inner, out));
         descriptor.child_enums().for_each(|inner| print_enum(&inner, out));
-        let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &SourceWriter| {
+        let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
             let known = u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
             let options = known.map_or_else(Vec::new, |known| format_options(&known.options()));
             format_field(one, message, out.is_proto3 || !outside_oneof, options)
@@ -160,7 +163,7 @@ fn print_message(descriptor: &MessageDescriptor, out: &mut SourceWriter) {
     });
 }
 
-fn print_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut SourceWriter) {
+fn print_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut ProtoSourceWriter) {
     for (one, of) in all {
         let line = format_field(&one, &DescriptorProto::default(), out.is_proto3, format_options(&of));
         out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
@@ -202,7 +205,7 @@ fn format_field(
     let (name, number) = (field.name(), field.number());
     if let Some(default) = &field.default_value {
         options.push(match field.r#type() {
-            Type::String => format!("default = {}", quoted(default.as_bytes())),
+            Type::String => format!("default = {}", quote_string(default.as_bytes())),
             // They have their escape sequences already.
             Type::Bytes => format!("default = \"{default}\""),
             _ => format!("default = {default}"),
@@ -221,14 +224,17 @@ fn format_field(
     format!("{label}{} {name} = {number}{options};", field_type_name(field))
 }
 
-fn print_enum(descriptor: &EnumDescriptor, out: &mut SourceWriter) {
+fn print_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
     let found: &EnumDescriptorProto = descriptor.enum_descriptor_proto();
     out.write_block(&format!("enum {}", found.name()), |out| {
         out.write_options(&descriptor.options());
         for range in &found.reserved_range {
             out.write_line(&format!("reserved {} to {};", range.start(), range.end()));
         }
-        found.reserved_name.iter().for_each(|name| out.write_line(&format!("reserved {};", quoted(name.as_bytes()))));
+        found
+            .reserved_name
+            .iter()
+            .for_each(|name| out.write_line(&format!("reserved {};", quote_string(name.as_bytes()))));
         for value in &found.value {
             let known = descriptor.values().find(|known| known.name() == value.name());
             let options = known.map_or_else(Vec::new, |known| format_options(&known.options())).join(", ");
@@ -238,7 +244,7 @@ fn print_enum(descriptor: &EnumDescriptor, out: &mut SourceWriter) {
     });
 }
 
-fn print_service(descriptor: &ServiceDescriptor, out: &mut SourceWriter) {
+fn print_service(descriptor: &ServiceDescriptor, out: &mut ProtoSourceWriter) {
     out.write_block(&format!("service {}", descriptor.name()), |out| {
         out.write_options(&descriptor.options());
         for method in descriptor.methods() {

@@ -1,7 +1,7 @@
 //! Compatible schemas, and values as JSON and back.
 
 use super::*;
-use crate::CompatibilityContext;
+use crate::CompatibilityOptions;
 
 fn schema(text: &str) -> ProtobufSchema {
     ProtobufSchema::parse(text, &[]).unwrap_or_else(|reason| panic!("{text}: {reason}")).0
@@ -50,7 +50,7 @@ fn compatibility_follows_confluents_rules() {
         let (old, new) = (schema(&message(written)), schema(&message(read)));
         let found = new.incompatibilities(
             &old,
-            CompatibilityContext { reader: "the new schema", writer: "version 1", is_lenient: false },
+            CompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
         );
         assert_eq!(
             found.iter().map(|difference| difference.kind).collect::<Vec<_>>(),
@@ -61,13 +61,13 @@ fn compatibility_follows_confluents_rules() {
     let moved = message("").replace("shop", "store");
     let found = schema(&moved).incompatibilities(
         &schema(&message("")),
-        CompatibilityContext { reader: "new", writer: "old", is_lenient: false },
+        CompatibilityOptions { reader: "new", writer: "old", is_lenient: false },
     );
     assert_eq!(found.first().map(|difference| difference.kind), Some("PACKAGE_CHANGED"));
 }
 
 #[test]
-fn values_are_written_as_people_read_them() {
+fn values_are_decoded_to_readable_json() {
     let order = "syntax = \"proto3\"; import \"google/protobuf/timestamp.proto\";
         message Order { int64 id = 1; optional string city = 2; google.protobuf.Timestamp at = 3; map<string, int32> counts = 4;
             enum Kind { NEW = 0; PAID = 1; } Kind kind = 5; message Line { int32 n = 1; } repeated Line lines = 6; }";
@@ -98,7 +98,7 @@ fn a_descriptor_is_written_as_source() {
 }
 
 #[test]
-fn imports_are_those_that_are_given() {
+fn imports_resolve_to_the_references() {
     let customer = "syntax = \"proto3\"; message Customer { string name = 1; }";
     let order = "syntax = \"proto3\"; import \"customer.proto\"; message Order { Customer by = 1; }";
     let (order, _) = ProtobufSchema::parse(order, &[("customer.proto", customer)]).expect("a schema");
@@ -114,7 +114,7 @@ fn from_hex(digits: &str) -> Vec<u8> {
 
 /// A value without a special notation is shown by its fields, and encoded to the same bytes.
 #[test]
-fn every_record_has_a_text() {
+fn every_record_decodes_to_json() {
     let event = schema(
         "syntax = \"proto3\"; package shop; import \"google/protobuf/any.proto\"; import \"google/protobuf/timestamp.proto\";
          import \"google/protobuf/duration.proto\"; import \"google/protobuf/field_mask.proto\"; import \"google/protobuf/struct.proto\";

@@ -5,7 +5,7 @@
 //! an `Any` of an unknown type, is written by its fields, and read as the same value.
 
 use super::super::json::quote;
-use super::{is_valid_duration, is_valid_timestamp, type_name};
+use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost_types::{Duration, Timestamp};
@@ -16,7 +16,7 @@ use std::fmt::Write;
 const ANY_DEPTH_MAX: usize = 16;
 
 /// The output.
-struct JsonOutput {
+struct ProtoJsonWriter {
     text: String,
     /// How many `Any` messages enclose the next value.
     any_depth: usize,
@@ -24,12 +24,12 @@ struct JsonOutput {
 
 /// The text of a message with this many bytes.
 pub(super) fn to_json(message: &DynamicMessage, bytes: usize) -> String {
-    let mut out = JsonOutput { text: String::with_capacity(3 * bytes), any_depth: 0 };
+    let mut out = ProtoJsonWriter { text: String::with_capacity(3 * bytes), any_depth: 0 };
     self::write_message(message, &mut out);
     out.text
 }
 
-fn write_message(message: &DynamicMessage, out: &mut JsonOutput) {
+fn write_message(message: &DynamicMessage, out: &mut ProtoJsonWriter) {
     if !write_well_known(message, out) {
         out.text.push('{');
         write_fields(message, false, out);
@@ -37,10 +37,10 @@ fn write_message(message: &DynamicMessage, out: &mut JsonOutput) {
     }
 }
 
-/// Adds fields: those that are set, and those that always have a value. `has_some`: others precede them.
-fn write_fields(message: &DynamicMessage, mut has_some: bool, out: &mut JsonOutput) {
-    let mut name = |name: &str, out: &mut JsonOutput| {
-        if std::mem::replace(&mut has_some, true) {
+/// Adds fields: those that are set, and those that always have a value. `needs_comma`: others precede them.
+fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut ProtoJsonWriter) {
+    let mut name = |name: &str, out: &mut ProtoJsonWriter| {
+        if std::mem::replace(&mut needs_comma, true) {
             out.text.push(',');
         }
         quote(name, &mut out.text);
@@ -57,7 +57,7 @@ fn write_fields(message: &DynamicMessage, mut has_some: bool, out: &mut JsonOutp
 }
 
 /// Adds a message with a special notation. False: it has none, or none for this value.
-fn write_well_known(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
+fn write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let descriptor = message.descriptor();
     let Some(name) = descriptor.full_name().strip_prefix("google.protobuf.") else { return false };
     match name {
@@ -90,7 +90,7 @@ fn write_well_known(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
     true
 }
 
-fn write_any(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
+fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
     let get = |name| message.get_field_by_name(name).expect("each Any has it");
     let (url, bytes) = (get("type_url"), get("value"));
     let (url, bytes) = (url.as_str().unwrap_or_default(), bytes.as_bytes().cloned().unwrap_or_default());
@@ -100,7 +100,7 @@ fn write_any(message: &DynamicMessage, out: &mut JsonOutput) -> bool {
     }
     out.text.push_str("{\"@type\":");
     quote(url, &mut out.text);
-    let known = message.descriptor().parent_pool().get_message_by_name(type_name(url));
+    let known = message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url));
     out.any_depth += 1;
     match known
         .filter(|_| out.any_depth <= ANY_DEPTH_MAX)
@@ -137,7 +137,7 @@ fn to_camel_case(path: &str) -> Option<String> {
     Some(text)
 }
 
-fn write_float(number: f64, shown: &str, out: &mut JsonOutput) {
+fn write_float(number: f64, shown: &str, out: &mut ProtoJsonWriter) {
     match number {
         number if number.is_finite() => out.text.push_str(shown),
         number if number.is_nan() => out.text.push_str("\"NaN\""),
@@ -145,7 +145,7 @@ fn write_float(number: f64, shown: &str, out: &mut JsonOutput) {
     }
 }
 
-fn write_value(found: &Value, kind: &Kind, out: &mut JsonOutput) {
+fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
     let _ = match found {
         Value::Bool(value) => write!(out.text, "{value}"),
         Value::I32(value) => write!(out.text, "{value}"),

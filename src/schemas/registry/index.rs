@@ -97,7 +97,7 @@ impl SchemaIndex {
     }
 
     /// The schema with an id.
-    pub fn source(&self, id: i32) -> Option<&Arc<SchemaSource>> {
+    pub fn schema_by_id(&self, id: i32) -> Option<&Arc<SchemaSource>> {
         self.schemas.get(&id).map(|known| &known.source)
     }
 
@@ -124,7 +124,7 @@ impl SchemaIndex {
     }
 
     /// The ids of the schemas whose references name a version.
-    pub fn referrers(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
+    pub fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> impl Iterator<Item = i32> {
         let keys = self.referenced_by.get(&(subject.to_owned(), version)).into_iter().flatten();
         keys.filter_map(|key| self.version(key)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
     }

@@ -1,7 +1,7 @@
 //! The schema registry: schemas with their subjects and ids. It stores them in the topic `_schemas`, so they survive what the cluster survives, and
 //! another registry can continue with them.
 //!
-//! Invariants: readers see exactly what has been read back from the topic. A change is answered when it has been read back. Changes are decided one
+//! Invariants: readers see exactly what has been read back from the topic. A change is acknowledged when it has been read back. Changes are decided one
 //! at a time.
 //!
 //! Not here: authentication (`http`).
@@ -11,18 +11,18 @@ mod index;
 mod records;
 mod request;
 mod state;
-mod store;
+mod topic_client;
 
 pub use error::RegistryError;
-pub use records::{RegistryKey, RegistryRecord, SchemaVersion};
-pub use request::{DeletedFilter, RegisterRequest};
+pub use records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord};
+pub use request::{RegisterSchemaRequest, SoftDeleteFilter};
 pub use state::{LENIENT, RegistryMode, RegistryState, RegistryUpdate, SubjectConfig, policy_name};
 
 use error::registry_error;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use store::{StoreThread, WriteRequest};
+use topic_client::{RegistryWrite, SchemasTopicThread};
 
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// How long a request waits until the topic is read, or a change is written.
@@ -30,7 +30,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state that was read from the topic.
 #[derive(Default)]
-struct ReplayedState {
+struct RegistryReplay {
     state: RegistryState,
     /// The next record's offset.
     next_offset: i64,
@@ -42,13 +42,13 @@ struct ReplayedState {
 
 /// The state that the threads share.
 #[derive(Default)]
-struct SharedState {
-    replayed: Mutex<ReplayedState>,
+struct RegistryShared {
+    replayed: Mutex<RegistryReplay>,
     changed: Condvar,
 }
 
-impl SharedState {
-    fn lock(&self) -> MutexGuard<'_, ReplayedState> {
+impl RegistryShared {
+    fn lock(&self) -> MutexGuard<'_, RegistryReplay> {
         // Consistent after every record, even after a panic.
         self.replayed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -56,8 +56,8 @@ impl SharedState {
     /// Waits for a condition.
     fn wait_until(
         &self,
-        condition: impl Fn(&ReplayedState) -> bool,
-    ) -> Result<MutexGuard<'_, ReplayedState>, RegistryError> {
+        condition: impl Fn(&RegistryReplay) -> bool,
+    ) -> Result<MutexGuard<'_, RegistryReplay>, RegistryError> {
         let until = Instant::now() + STORE_TIMEOUT;
         let mut replayed = self.lock();
         while !condition(&replayed) {
@@ -74,8 +74,8 @@ impl SharedState {
 
 /// A registry of a cluster, until it is dropped.
 pub struct SchemaRegistry {
-    shared: Arc<SharedState>,
-    store: StoreThread,
+    shared: Arc<RegistryShared>,
+    store: SchemasTopicThread,
     servers: String,
     /// Locked by the current change.
     write_lock: Mutex<()>,
@@ -87,20 +87,20 @@ impl SchemaRegistry {
     /// # Errors
     /// If the operating system cannot start a thread.
     pub fn open(servers: &str, replicas: i16) -> io::Result<SchemaRegistry> {
-        let shared = Arc::new(SharedState::default());
-        let store = StoreThread::start(servers, replicas, Arc::clone(&shared))?;
+        let shared = Arc::new(RegistryShared::default());
+        let store = SchemasTopicThread::start(servers, replicas, Arc::clone(&shared))?;
         Ok(SchemaRegistry { shared, store, servers: servers.to_owned(), write_lock: Mutex::default() })
     }
 
     /// The id of the cluster with the schemas.
     ///
     /// # Errors
-    /// If no broker answers.
+    /// If no broker responds.
     pub fn cluster_id(&self) -> Result<String, RegistryError> {
-        store::cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
+        topic_client::cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
     }
 
-    /// Answers a query.
+    /// Runs a query on the current state.
     ///
     /// # Errors
     /// The error of the query, or that the topic cannot be read.
@@ -120,9 +120,9 @@ impl SchemaRegistry {
         let RegistryUpdate { records, response } = self.query(decide)?;
         if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
-            self.store.submit(WriteRequest { entries: records, done });
-            let late = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
-            let last = written.recv_timeout(STORE_TIMEOUT).map_err(late)?;
+            self.store.submit(RegistryWrite { entries: records, done });
+            let timeout_error = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
+            let last = written.recv_timeout(STORE_TIMEOUT).map_err(timeout_error)?;
             let last =
                 last.map_err(|reason| registry_error(50001, format!("{SCHEMAS_TOPIC} was not written: {reason}")))?;
             drop(self.shared.wait_until(|replayed| replayed.next_offset > last)?);

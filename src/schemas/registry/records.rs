@@ -1,12 +1,12 @@
 //! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
 
-use super::super::{Json, SchemaKind, SchemaReference, SchemaSource};
+use super::super::{Json, SchemaReference, SchemaSource, SchemaType};
 use super::error::registry_error;
 use std::sync::Arc;
 
 /// The key of a record in `_schemas`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RegistryKey {
+pub enum SchemasTopicKey {
     /// A version of a subject.
     Schema(String, i32),
     /// The settings of a subject, or of all (an empty name).
@@ -21,8 +21,8 @@ pub enum RegistryKey {
 
 /// A record to write.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RegistryRecord {
-    pub key: RegistryKey,
+pub struct SchemasTopicRecord {
+    pub key: SchemasTopicKey,
     /// The new value; `None`: a tombstone.
     pub value: Option<Json>,
 }
@@ -32,17 +32,17 @@ pub(super) fn json_field(name: &str, value: impl Into<Json>) -> (String, Json) {
     (name.to_owned(), value.into())
 }
 
-impl RegistryKey {
+impl SchemasTopicKey {
     /// Reads a key. `None`: this registry does not know its type.
-    pub fn parse(bytes: &[u8]) -> Option<RegistryKey> {
+    pub fn parse(bytes: &[u8]) -> Option<SchemasTopicKey> {
         let json = Json::parse(std::str::from_utf8(bytes).ok()?).ok()?;
         let subject = json.get_str("subject").unwrap_or_default().to_owned();
         Some(match json.get_str("keytype")? {
-            "SCHEMA" => RegistryKey::Schema(subject, i32::try_from(json.get("version")?.as_i64()?).ok()?),
-            "CONFIG" => RegistryKey::Config(subject),
-            "MODE" => RegistryKey::Mode(subject),
-            "DELETE_SUBJECT" => RegistryKey::DeleteSubject(subject),
-            "NOOP" => RegistryKey::Noop,
+            "SCHEMA" => SchemasTopicKey::Schema(subject, i32::try_from(json.get("version")?.as_i64()?).ok()?),
+            "CONFIG" => SchemasTopicKey::Config(subject),
+            "MODE" => SchemasTopicKey::Mode(subject),
+            "DELETE_SUBJECT" => SchemasTopicKey::DeleteSubject(subject),
+            "NOOP" => SchemasTopicKey::Noop,
             _ => return None,
         })
     }
@@ -50,11 +50,11 @@ impl RegistryKey {
     /// The key's text.
     pub fn serialize(&self) -> String {
         let (kind, subject, version, magic) = match self {
-            RegistryKey::Schema(subject, version) => ("SCHEMA", subject.as_str(), Some(*version), 1),
-            RegistryKey::Config(subject) => ("CONFIG", subject.as_str(), None, 0),
-            RegistryKey::Mode(subject) => ("MODE", subject.as_str(), None, 0),
-            RegistryKey::DeleteSubject(subject) => ("DELETE_SUBJECT", subject.as_str(), None, 0),
-            RegistryKey::Noop => ("NOOP", "", None, 0),
+            SchemasTopicKey::Schema(subject, version) => ("SCHEMA", subject.as_str(), Some(*version), 1),
+            SchemasTopicKey::Config(subject) => ("CONFIG", subject.as_str(), None, 0),
+            SchemasTopicKey::Mode(subject) => ("MODE", subject.as_str(), None, 0),
+            SchemasTopicKey::DeleteSubject(subject) => ("DELETE_SUBJECT", subject.as_str(), None, 0),
+            SchemasTopicKey::Noop => ("NOOP", "", None, 0),
         };
         let mut fields = vec![json_field("keytype", kind)];
         fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
@@ -89,8 +89,8 @@ impl SchemaSource {
 
     /// The same for a request, which may omit the schema to keep the last one: then it is empty.
     pub(super) fn from_partial_json(json: &Json) -> Result<SchemaSource, super::RegistryError> {
-        let name = json.get_str("schemaType").unwrap_or(SchemaKind::Avro.name());
-        let kind = SchemaKind::from_name(name)
+        let name = json.get_str("schemaType").unwrap_or(SchemaType::Avro.name());
+        let kind = SchemaType::from_name(name)
             .ok_or_else(|| registry_error(42201, format!("there are no schemas of type {name}")))?;
         // Editors on Windows add a byte-order mark.
         let schema = json.get_str("schema").unwrap_or_default().trim_start_matches('\u{feff}');
@@ -104,7 +104,7 @@ impl SchemaSource {
     /// The same fields as JSON. Avro is the default type.
     pub fn json_fields(&self) -> Vec<(String, Json)> {
         let mut fields = Vec::new();
-        if self.kind != SchemaKind::Avro {
+        if self.kind != SchemaType::Avro {
             fields.push(json_field("schemaType", self.kind.name()));
         }
         if !self.references.is_empty() {
@@ -143,12 +143,15 @@ impl SchemaVersion {
     }
 
     /// The record of a subject's version.
-    pub(super) fn to_record(&self, subject: &str, version: i32) -> RegistryRecord {
+    pub(super) fn to_record(&self, subject: &str, version: i32) -> SchemasTopicRecord {
         let mut fields = vec![json_field("subject", subject), json_field("version", version)];
         fields.push(json_field("id", self.id));
         fields.extend(self.source.json_fields());
         fields.push(json_field("deleted", self.is_deleted));
-        RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), version), value: Some(Json::Object(fields)) }
+        SchemasTopicRecord {
+            key: SchemasTopicKey::Schema(subject.to_owned(), version),
+            value: Some(Json::Object(fields)),
+        }
     }
 }
 
@@ -160,22 +163,22 @@ mod tests {
     fn keys_match_confluents_format() {
         for (key, written) in [
             (
-                RegistryKey::Schema("a-value".to_owned(), 3),
+                SchemasTopicKey::Schema("a-value".to_owned(), 3),
                 r#"{"keytype":"SCHEMA","subject":"a-value","version":3,"magic":1}"#,
             ),
-            (RegistryKey::Config(String::new()), r#"{"keytype":"CONFIG","magic":0}"#),
-            (RegistryKey::Config("a".to_owned()), r#"{"keytype":"CONFIG","subject":"a","magic":0}"#),
-            (RegistryKey::Mode("a".to_owned()), r#"{"keytype":"MODE","subject":"a","magic":0}"#),
-            (RegistryKey::DeleteSubject("a".to_owned()), r#"{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}"#),
-            (RegistryKey::Noop, r#"{"keytype":"NOOP","magic":0}"#),
+            (SchemasTopicKey::Config(String::new()), r#"{"keytype":"CONFIG","magic":0}"#),
+            (SchemasTopicKey::Config("a".to_owned()), r#"{"keytype":"CONFIG","subject":"a","magic":0}"#),
+            (SchemasTopicKey::Mode("a".to_owned()), r#"{"keytype":"MODE","subject":"a","magic":0}"#),
+            (SchemasTopicKey::DeleteSubject("a".to_owned()), r#"{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}"#),
+            (SchemasTopicKey::Noop, r#"{"keytype":"NOOP","magic":0}"#),
         ] {
             assert_eq!(key.serialize(), written);
-            assert_eq!(RegistryKey::parse(written.as_bytes()), Some(key));
+            assert_eq!(SchemasTopicKey::parse(written.as_bytes()), Some(key));
         }
-        assert_eq!(RegistryKey::parse(br#"{"keytype":"CONTEXT","context":".a","magic":0}"#), None);
+        assert_eq!(SchemasTopicKey::parse(br#"{"keytype":"CONTEXT","context":".a","magic":0}"#), None);
         assert_eq!(
-            RegistryKey::parse(br#"{"keytype":"CONFIG","subject":null,"magic":0}"#),
-            Some(RegistryKey::Config(String::new()))
+            SchemasTopicKey::parse(br#"{"keytype":"CONFIG","subject":null,"magic":0}"#),
+            Some(SchemasTopicKey::Config(String::new()))
         );
     }
 }

@@ -5,7 +5,7 @@ use super::error::{RegistryError, registry_error};
 
 /// Which versions a request includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum DeletedFilter {
+pub enum SoftDeleteFilter {
     /// Versions that are not deleted.
     #[default]
     Exclude,
@@ -15,20 +15,20 @@ pub enum DeletedFilter {
     Only,
 }
 
-impl DeletedFilter {
+impl SoftDeleteFilter {
     /// Whether a version is included.
     pub fn includes(self, is_deleted: bool) -> bool {
         match self {
-            DeletedFilter::Exclude => !is_deleted,
-            DeletedFilter::Include => true,
-            DeletedFilter::Only => is_deleted,
+            SoftDeleteFilter::Exclude => !is_deleted,
+            SoftDeleteFilter::Include => true,
+            SoftDeleteFilter::Only => is_deleted,
         }
     }
 }
 
 /// A schema to register or to find.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RegisterRequest {
+pub struct RegisterSchemaRequest {
     pub source: SchemaSource,
     /// Its id, if it comes from another registry.
     pub id: Option<i32>,
@@ -37,12 +37,12 @@ pub struct RegisterRequest {
     pub normalize: bool,
 }
 
-impl RegisterRequest {
+impl RegisterSchemaRequest {
     /// Reads a request's body.
     ///
     /// # Errors
     /// If there is no schema in it.
-    pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterRequest, RegistryError> {
+    pub fn from_json(body: &Json, normalize: bool) -> Result<RegisterSchemaRequest, RegistryError> {
         let number = |name: &str| match body.get(name).and_then(Json::as_i64) {
             None | Some(-1 | 0) => Ok(None),
             Some(given) => i32::try_from(given)
@@ -51,7 +51,7 @@ impl RegisterRequest {
                 .map(Some)
                 .ok_or_else(|| registry_error(42201, format!("`{name}` is no positive number"))),
         };
-        Ok(RegisterRequest {
+        Ok(RegisterSchemaRequest {
             source: SchemaSource::from_partial_json(body)?,
             id: number("id")?,
             version: number("version")?,
@@ -63,7 +63,7 @@ impl RegisterRequest {
     ///
     /// # Errors
     /// If neither has a schema.
-    pub fn inherit_from(mut self, last: Option<&SchemaSource>) -> Result<RegisterRequest, RegistryError> {
+    pub fn inherit_from(mut self, last: Option<&SchemaSource>) -> Result<RegisterSchemaRequest, RegistryError> {
         let text = &mut self.source;
         if text.schema.is_empty() {
             let last = last.ok_or_else(|| registry_error(42201, "there is no schema in it"))?;

@@ -3,11 +3,13 @@
 //! Invariants: a change writes records, and only reading them from the topic changes the state ([`RegistryState::apply`]), so
 //! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
 
-use super::super::{CompatibilityLevel, Json, ResolvedReferences, Schema, SchemaKind, SchemaReference, SchemaSource};
+use super::super::{
+    CompatibilityLevel, Json, ParsedSchema, ResolvedReferences, SchemaReference, SchemaSource, SchemaType,
+};
 use super::error::{RegistryError, registry_error};
 use super::index::SchemaIndex;
-use super::records::{RegistryKey, RegistryRecord, SchemaVersion, json_field};
-use super::request::{DeletedFilter, RegisterRequest};
+use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, json_field};
+use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -57,7 +59,7 @@ pub fn policy_name(is_lenient: bool) -> &'static str {
 
 /// The effective settings of a subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EffectiveConfig {
+pub struct EffectiveSubjectConfig {
     /// The compatibility level of the next schema.
     pub compatibility: CompatibilityLevel,
     /// Whether `compatibilityPolicy` is `LENIENT`.
@@ -75,7 +77,7 @@ pub const LENIENT: &str = "LENIENT";
 #[derive(Debug, Clone, PartialEq)]
 pub struct RegistryUpdate<T> {
     /// The records, in their order.
-    pub records: Vec<RegistryRecord>,
+    pub records: Vec<SchemasTopicRecord>,
     pub response: T,
 }
 
@@ -90,34 +92,34 @@ pub struct RegistryState {
 
 impl RegistryState {
     /// Applies a record from the topic.
-    pub fn apply(&mut self, key: RegistryKey, value: Option<&Json>) {
+    pub fn apply(&mut self, key: SchemasTopicKey, value: Option<&Json>) {
         match (key, value) {
-            (RegistryKey::Schema(subject, version), Some(value)) => {
+            (SchemasTopicKey::Schema(subject, version), Some(value)) => {
                 SchemaVersion::from_json(value).into_iter().for_each(|it| self.index.insert(&subject, version, it));
             }
-            (RegistryKey::Schema(subject, version), None) => self.index.remove(&subject, version),
-            (RegistryKey::DeleteSubject(subject), Some(value)) => {
+            (SchemasTopicKey::Schema(subject, version), None) => self.index.remove(&subject, version),
+            (SchemasTopicKey::DeleteSubject(subject), Some(value)) => {
                 self.index.mark_deleted(&subject, value.get("version").and_then(Json::as_i64).unwrap_or(0));
             }
-            (RegistryKey::Config(subject), Some(value)) => {
+            (SchemasTopicKey::Config(subject), Some(value)) => {
                 let compatibility = value.get_str("compatibilityLevel").and_then(CompatibilityLevel::from_name);
                 let is_lenient = value.get_str("compatibilityPolicy").map(|policy| policy == LENIENT);
                 let normalize = value.get("normalize").map(|value| *value == Json::Bool(true));
                 self.configs.insert(subject, SubjectConfig { compatibility, is_lenient, normalize });
             }
-            (RegistryKey::Config(subject), None) => drop(self.configs.remove(&subject)),
-            (RegistryKey::Mode(subject), Some(value)) => {
+            (SchemasTopicKey::Config(subject), None) => drop(self.configs.remove(&subject)),
+            (SchemasTopicKey::Mode(subject), Some(value)) => {
                 let mode = value.get_str("mode").and_then(RegistryMode::from_name).unwrap_or(RegistryMode::ReadOnly);
                 self.modes.insert(subject, mode);
             }
-            (RegistryKey::Mode(subject), None) => drop(self.modes.remove(&subject)),
-            (RegistryKey::DeleteSubject(_), None) | (RegistryKey::Noop, _) => {}
+            (SchemasTopicKey::Mode(subject), None) => drop(self.modes.remove(&subject)),
+            (SchemasTopicKey::DeleteSubject(_), None) | (SchemasTopicKey::Noop, _) => {}
         }
     }
 
     /// The schema with an id.
     pub fn schema(&self, id: i32) -> Result<&Arc<SchemaSource>, RegistryError> {
-        self.index.source(id).ok_or_else(|| registry_error(40403, format!("there is no schema {id}")))
+        self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("there is no schema {id}")))
     }
 
     /// The highest id so far.
@@ -131,20 +133,24 @@ impl RegistryState {
     }
 
     /// The subjects with a prefix that have an included version.
-    pub fn subjects(&self, prefix: &str, deleted: DeletedFilter) -> impl Iterator<Item = &str> {
+    pub fn subjects(&self, prefix: &str, deleted: SoftDeleteFilter) -> impl Iterator<Item = &str> {
         let is_included = move |versions: &BTreeMap<i32, SchemaVersion>| match deleted {
-            DeletedFilter::Exclude => versions.values().any(|version| !version.is_deleted),
-            DeletedFilter::Include => true,
-            DeletedFilter::Only => versions.values().all(|version| version.is_deleted),
+            SoftDeleteFilter::Exclude => versions.values().any(|version| !version.is_deleted),
+            SoftDeleteFilter::Include => true,
+            SoftDeleteFilter::Only => versions.values().all(|version| version.is_deleted),
         };
         self.index.subjects(prefix).filter(move |(_, versions)| is_included(versions)).map(|(subject, _)| subject)
     }
 
     /// A subject's versions.
-    pub fn versions(&self, subject: &str, deleted: DeletedFilter) -> Result<Vec<(i32, &SchemaVersion)>, RegistryError> {
+    pub fn versions(
+        &self,
+        subject: &str,
+        deleted: SoftDeleteFilter,
+    ) -> Result<Vec<(i32, &SchemaVersion)>, RegistryError> {
         let found: Vec<(i32, &SchemaVersion)> =
             self.index.versions(subject).map(|(version, it)| (*version, it)).collect();
-        let is_there = found.iter().any(|(_, it)| deleted != DeletedFilter::Exclude || !it.is_deleted);
+        let is_there = found.iter().any(|(_, it)| deleted != SoftDeleteFilter::Exclude || !it.is_deleted);
         if !is_there {
             return Err(registry_error(40401, format!("there is no subject {subject}")));
         }
@@ -158,7 +164,8 @@ impl RegistryState {
         version: Option<i32>,
         deleted: bool,
     ) -> Result<(i32, &SchemaVersion), RegistryError> {
-        let versions = self.versions(subject, if deleted { DeletedFilter::Include } else { DeletedFilter::Exclude })?;
+        let versions =
+            self.versions(subject, if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude })?;
         let found = match version {
             Some(version) => versions.iter().find(|(other, _)| *other == version),
             None => versions.last(),
@@ -174,7 +181,8 @@ impl RegistryState {
         requested: &[(&str, &str)],
         deleted: bool,
     ) -> Result<(i32, &SchemaVersion), RegistryError> {
-        let versions = self.versions(subject, if deleted { DeletedFilter::Include } else { DeletedFilter::Exclude })?;
+        let versions =
+            self.versions(subject, if deleted { SoftDeleteFilter::Include } else { SoftDeleteFilter::Exclude })?;
         let has_all = |(_, it): &&(i32, &SchemaVersion)| {
             let properties = it.source.metadata.as_ref().and_then(|metadata| metadata.get("properties"));
             requested.iter().all(|(key, value)| properties.and_then(|all| all.get_str(key)) == Some(value))
@@ -184,11 +192,11 @@ impl RegistryState {
     }
 
     /// The ids of the schemas that reference a version.
-    pub fn referrers(&self, subject: &str, version: i32, deleted: bool) -> Vec<i32> {
+    pub fn referencing_ids(&self, subject: &str, version: i32, deleted: bool) -> Vec<i32> {
         let is_last = self.index.latest_undeleted(subject).is_some_and(|(last, _)| last == version);
-        let mut ids: Vec<i32> = self.index.referrers(subject, version, deleted).collect();
+        let mut ids: Vec<i32> = self.index.referencing_ids(subject, version, deleted).collect();
         if is_last {
-            ids.extend(self.index.referrers(subject, LATEST, deleted));
+            ids.extend(self.index.referencing_ids(subject, LATEST, deleted));
         }
         ids.sort();
         ids.dedup();
@@ -201,9 +209,9 @@ impl RegistryState {
     }
 
     /// The effective settings of a subject.
-    pub fn effective_config(&self, subject: &str) -> EffectiveConfig {
+    pub fn effective_config(&self, subject: &str) -> EffectiveSubjectConfig {
         let (own, all) = (self.config(subject).unwrap_or_default(), self.config("").unwrap_or_default());
-        EffectiveConfig {
+        EffectiveSubjectConfig {
             compatibility: own.compatibility.or(all.compatibility).unwrap_or(CompatibilityLevel::Backward),
             is_lenient: own.is_lenient.or(all.is_lenient).unwrap_or(false),
             normalize: own.normalize.or(all.normalize).unwrap_or(false),
@@ -221,9 +229,9 @@ impl RegistryState {
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
-    pub fn parse(&self, schema: &mut SchemaSource, normalize: bool) -> Result<Schema, RegistryError> {
+    pub fn parse_schema(&self, schema: &mut SchemaSource, normalize: bool) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
-        Schema::parse(schema, &others, normalize)
+        ParsedSchema::parse(schema, &others, normalize)
             .map_err(|reason| registry_error(42201, format!("this is no {} schema: {reason}", schema.kind.name())))
     }
 
@@ -242,11 +250,11 @@ impl RegistryState {
         schema: &Arc<SchemaSource>,
         format: Option<&str>,
     ) -> Result<Arc<SchemaSource>, RegistryError> {
-        if schema.kind != SchemaKind::Protobuf || format != Some("serialized") {
+        if schema.kind != SchemaType::Protobuf || format != Some("serialized") {
             return Ok(Arc::clone(schema));
         }
         let mut text = SchemaSource::clone(schema);
-        let parsed = self.parse(&mut text, false)?;
+        let parsed = self.parse_schema(&mut text, false)?;
         Ok(Arc::new(SchemaSource { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
     }
 
@@ -254,10 +262,10 @@ impl RegistryState {
     pub fn check_compatibility(
         &self,
         subject: &str,
-        new: &Schema,
+        new: &ParsedSchema,
         only: Option<i32>,
     ) -> Result<Vec<String>, RegistryError> {
-        let EffectiveConfig { compatibility: level, is_lenient, .. } = self.effective_config(subject);
+        let EffectiveSubjectConfig { compatibility: level, is_lenient, .. } = self.effective_config(subject);
         let mut versions: Vec<(&i32, &SchemaVersion)> =
             self.index.versions(subject).filter(|(_, it)| !it.is_deleted).collect();
         match only {
@@ -267,7 +275,7 @@ impl RegistryState {
         }
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
-            let old = self.parse(&mut SchemaSource::clone(&old.source), false)?;
+            let old = self.parse_schema(&mut SchemaSource::clone(&old.source), false)?;
             let differences = level.check(new, &old, &format!("version {version}"), is_lenient);
             found.extend(differences.iter().map(ToString::to_string));
         }
@@ -277,7 +285,7 @@ impl RegistryState {
         Ok(found)
     }
 
-    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse). It also finds one with references if this schema contains
+    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_schema). It also finds one with references if this schema contains
     /// their targets.
     pub fn find_version(&self, subject: &str, schema: &SchemaSource, deleted: bool) -> Option<(i32, &SchemaVersion)> {
         let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
@@ -295,8 +303,10 @@ impl RegistryState {
     /// Whether a schema with references equals another one without them, or with other references to the same versions.
     fn is_equivalent(&self, known: &SchemaSource, schema: &SchemaSource) -> bool {
         if schema.references.is_empty() {
-            let resolved =
-                self.resolve_references(known).ok().and_then(|others| Schema::inline_references(known, &others, false));
+            let resolved = self
+                .resolve_references(known)
+                .ok()
+                .and_then(|others| ParsedSchema::inline_references(known, &others, false));
             return resolved.is_some_and(|resolved| resolved == schema.schema);
         }
         let number = |reference: &SchemaReference| {
@@ -324,7 +334,7 @@ impl RegistryState {
     pub fn register(
         &self,
         subject: &str,
-        requested: RegisterRequest,
+        requested: RegisterSchemaRequest,
     ) -> Result<RegistryUpdate<(i32, SchemaVersion)>, RegistryError> {
         let mode = self.check_writable(subject)?;
         if requested.id.is_some() && mode != RegistryMode::Import {
@@ -332,8 +342,8 @@ impl RegistryState {
             return Err(registry_error(42205, reason));
         }
         let last = self.index.latest_undeleted(subject).map(|(_, it)| &*it.source);
-        let RegisterRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
-        let schema = self.parse(&mut source, normalize || self.effective_config(subject).normalize)?;
+        let RegisterSchemaRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
+        let schema = self.parse_schema(&mut source, normalize || self.effective_config(subject).normalize)?;
         if version.is_none()
             && let Some((version, known)) =
                 self.find_version(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
@@ -362,7 +372,7 @@ impl RegistryState {
         };
         let fingerprint = source.fingerprint();
         let id = id.or_else(|| self.index.find_id(&fingerprint)).unwrap_or(self.last_id() + 1);
-        let source = match self.index.source(id) {
+        let source = match self.index.schema_by_id(id) {
             Some(_) if self.index.fingerprint(id) != Some(&fingerprint) => {
                 return Err(registry_error(42207, format!("another schema has the number {id}")));
             }
@@ -375,15 +385,18 @@ impl RegistryState {
         // This one replaces an older version that was deleted.
         let older = self.index.versions(subject).filter(|(_, it)| it.is_deleted && it.id == id);
         let older = older.map(|(version, _)| *version).filter(|older| *older < number);
-        let free = older.filter(|older| self.referrers(subject, *older, true).is_empty());
+        let free = older.filter(|older| self.referencing_ids(subject, *older, true).is_empty());
         records.extend(
-            free.map(|older| RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), older), value: None }),
+            free.map(|older| SchemasTopicRecord {
+                key: SchemasTopicKey::Schema(subject.to_owned(), older),
+                value: None,
+            }),
         );
         Ok(RegistryUpdate { records, response: (number, new) })
     }
 
     fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
-        match self.referrers(subject, version, deleted).first() {
+        match self.referencing_ids(subject, version, deleted).first() {
             Some(id) => Err(registry_error(42206, format!("the schema {id} needs version {version} of {subject}"))),
             None => Ok(()),
         }
@@ -411,7 +424,7 @@ impl RegistryState {
         }
         let records = if is_permanent {
             let mut records =
-                vec![RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), version), value: None }];
+                vec![SchemasTopicRecord { key: SchemasTopicKey::Schema(subject.to_owned(), version), value: None }];
             let is_last = self.index.versions(subject).len() == 1;
             records.extend(is_last.then(|| self.config_tombstones(subject)).into_iter().flatten());
             records
@@ -422,16 +435,16 @@ impl RegistryState {
     }
 
     /// The settings that are removed with the last version of a subject.
-    fn config_tombstones(&self, subject: &str) -> Vec<RegistryRecord> {
-        let mode = self.mode(subject).map(|_| RegistryKey::Mode(subject.to_owned()));
-        let config = self.config(subject).map(|_| RegistryKey::Config(subject.to_owned()));
-        mode.into_iter().chain(config).map(|key| RegistryRecord { key, value: None }).collect()
+    fn config_tombstones(&self, subject: &str) -> Vec<SchemasTopicRecord> {
+        let mode = self.mode(subject).map(|_| SchemasTopicKey::Mode(subject.to_owned()));
+        let config = self.config(subject).map(|_| SchemasTopicKey::Config(subject.to_owned()));
+        mode.into_iter().chain(config).map(|key| SchemasTopicRecord { key, value: None }).collect()
     }
 
     /// Marks all versions of a subject as deleted, or removes those that are marked.
     pub fn delete_subject(&self, subject: &str, is_permanent: bool) -> Result<RegistryUpdate<Vec<i32>>, RegistryError> {
         self.check_writable(subject)?;
-        let all = self.versions(subject, DeletedFilter::Include)?;
+        let all = self.versions(subject, SoftDeleteFilter::Include)?;
         let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
         if live.is_empty() && !is_permanent {
             return Err(registry_error(40404, format!("{subject} is deleted already: permanent=true removes it")));
@@ -442,18 +455,18 @@ impl RegistryState {
         let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
         let own = |id: &i32| self.versions_of(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
-            if self.referrers(subject, *version, is_permanent).iter().any(|id| !own(id)) {
+            if self.referencing_ids(subject, *version, is_permanent).iter().any(|id| !own(id)) {
                 self.check_unreferenced(subject, *version, is_permanent)?;
             }
         }
         let records = if is_permanent {
-            let key = |version: &i32| RegistryKey::Schema(subject.to_owned(), *version);
-            let removed = versions.iter().rev().map(|version| RegistryRecord { key: key(version), value: None });
+            let key = |version: &i32| SchemasTopicKey::Schema(subject.to_owned(), *version);
+            let removed = versions.iter().rev().map(|version| SchemasTopicRecord { key: key(version), value: None });
             removed.chain(self.config_tombstones(subject)).collect()
         } else {
             let until = json_field("version", *versions.last().expect("some are live"));
             let value = Some(Json::Object(vec![json_field("subject", subject), until]));
-            vec![RegistryRecord { key: RegistryKey::DeleteSubject(subject.to_owned()), value }]
+            vec![SchemasTopicRecord { key: SchemasTopicKey::DeleteSubject(subject.to_owned()), value }]
         };
         Ok(RegistryUpdate { records, response: versions })
     }
@@ -471,7 +484,8 @@ impl RegistryState {
         fields.extend(config.normalize.map(|normalize| json_field("normalize", normalize)));
         fields.extend(config.compatibility.map(|level| json_field("compatibilityLevel", level.name())));
         fields.extend(config.is_lenient.map(|is_lenient| json_field("compatibilityPolicy", policy_name(is_lenient))));
-        let entry = RegistryRecord { key: RegistryKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
+        let entry =
+            SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
         RegistryUpdate { records: vec![entry], response: requested }
     }
 
@@ -482,7 +496,7 @@ impl RegistryState {
             old => old.unwrap_or_default(),
         };
         Ok(RegistryUpdate {
-            records: vec![RegistryRecord { key: RegistryKey::Config(subject.to_owned()), value: None }],
+            records: vec![SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: None }],
             response: old,
         })
     }
@@ -497,11 +511,11 @@ impl RegistryState {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
         let mode = RegistryMode::from_name(name)
             .ok_or_else(|| registry_error(42204, format!("{name} is no mode: {names}")))?;
-        let has_some = match subject {
-            "" => self.subjects("", DeletedFilter::Exclude).next().is_some(),
-            subject => self.versions(subject, DeletedFilter::Exclude).is_ok(),
+        let has_subjects = match subject {
+            "" => self.subjects("", SoftDeleteFilter::Exclude).next().is_some(),
+            subject => self.versions(subject, SoftDeleteFilter::Exclude).is_ok(),
         };
-        if mode == RegistryMode::Import && has_some && !is_forced {
+        if mode == RegistryMode::Import && has_subjects && !is_forced {
             let reason =
                 "the registry has schemas, and imported ones may have the same ids: force=true changes the mode anyway";
             return Err(registry_error(42205, reason));
@@ -509,7 +523,8 @@ impl RegistryState {
         let mut fields = Vec::new();
         fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
         fields.push(json_field("mode", mode.name()));
-        let entry = RegistryRecord { key: RegistryKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
+        let entry =
+            SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
         Ok(RegistryUpdate { records: vec![entry], response: mode })
     }
 
@@ -522,7 +537,7 @@ impl RegistryState {
             old => old.unwrap_or(RegistryMode::ReadWrite),
         };
         Ok(RegistryUpdate {
-            records: vec![RegistryRecord { key: RegistryKey::Mode(subject.to_owned()), value: None }],
+            records: vec![SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: None }],
             response: old,
         })
     }

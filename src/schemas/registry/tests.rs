@@ -17,14 +17,14 @@ fn apply_update<T>(state: &mut RegistryState, change: Result<RegistryUpdate<T>, 
     let change = change.map_err(|error| error.code)?;
     for entry in &change.records {
         let value = entry.value.as_ref().map(ToString::to_string);
-        let key = RegistryKey::parse(entry.key.serialize().as_bytes()).expect("a key");
+        let key = SchemasTopicKey::parse(entry.key.serialize().as_bytes()).expect("a key");
         state.apply(key, value.map(|value| Json::parse(&value).expect("JSON")).as_ref());
     }
     Ok(change.response)
 }
 
 fn register(state: &mut RegistryState, subject: &str, body: &Json) -> Result<(i32, i32), u32> {
-    let options = RegisterRequest::from_json(body, false).map_err(|error| error.code)?;
+    let options = RegisterSchemaRequest::from_json(body, false).map_err(|error| error.code)?;
     let change = state.register(subject, options);
     apply_update(state, change).map(|(version, it)| (version, it.id))
 }
@@ -70,7 +70,11 @@ fn each_compatibility_level_accepts_the_right_schemas() {
             // An identical schema is not a new version.
             let found = match next == &without {
                 true => state
-                    .check_compatibility("a", &state.parse(&mut request(next).source, false).expect("parsed"), None)
+                    .check_compatibility(
+                        "a",
+                        &state.parse_schema(&mut request(next).source, false).expect("parsed"),
+                        None,
+                    )
                     .expect("told")
                     .is_empty(),
                 false => register(state, "a", next) != Err(40901),
@@ -80,8 +84,8 @@ fn each_compatibility_level_accepts_the_right_schemas() {
     }
 }
 
-fn request(body: &Json) -> RegisterRequest {
-    RegisterRequest::from_json(body, false).expect("a wish")
+fn request(body: &Json) -> RegisterSchemaRequest {
+    RegisterSchemaRequest::from_json(body, false).expect("a wish")
 }
 
 #[test]
@@ -107,11 +111,11 @@ fn a_permanent_delete_follows_a_soft_delete() {
     assert_eq!(delete(state, true), Err(40405));
     assert_eq!(delete(state, false), Ok(vec![2]));
     assert_eq!(delete(state, false), Err(40404));
-    assert_eq!(state.subjects("", DeletedFilter::Exclude).count(), 0);
-    assert_eq!(state.subjects("", DeletedFilter::Only).collect::<Vec<_>>(), ["a"]);
+    assert_eq!(state.subjects("", SoftDeleteFilter::Exclude).count(), 0);
+    assert_eq!(state.subjects("", SoftDeleteFilter::Only).collect::<Vec<_>>(), ["a"]);
     // A schema that is registered again keeps its id, and gets a new version.
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((3, 2)));
-    assert_eq!(state.versions("a", DeletedFilter::Include).map(|versions| versions.len()), Ok(1));
+    assert_eq!(state.versions("a", SoftDeleteFilter::Include).map(|versions| versions.len()), Ok(1));
     assert_eq!(delete(state, false), Ok(vec![3]));
     assert_eq!(delete(state, true), Ok(vec![3]));
     assert_eq!(delete(state, true), Err(40401));
@@ -131,11 +135,11 @@ fn a_referenced_schema_cannot_be_deleted() {
     };
     assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
     assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
-    assert_eq!(state.referrers("customer", 1, false), [2]);
+    assert_eq!(state.referencing_ids("customer", 1, false), [2]);
     assert_eq!(state.delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code), Err(42206));
     assert_eq!(state.delete_subject("customer", false).map(|_| ()).map_err(|error| error.code), Err(42206));
     let change = state.delete_subject("order", false);
-    apply_update(state, change).expect("nobody needs it");
+    apply_update(state, change).expect("it has no referrers");
     assert!(state.delete_subject("customer", false).is_ok());
 }
 
@@ -151,7 +155,7 @@ fn each_error_has_its_code() {
         Err(42201)
     );
     assert_eq!(register(state, "a", &order(&[ID, NOTE])), Err(40901));
-    assert_eq!(state.versions("b", DeletedFilter::Exclude).map(|_| ()).map_err(|error| error.code), Err(40401));
+    assert_eq!(state.versions("b", SoftDeleteFilter::Exclude).map(|_| ()).map_err(|error| error.code), Err(40401));
     assert_eq!(state.version("a", Some(7), false).map(|_| ()).map_err(|error| error.code), Err(40402));
     assert_eq!(state.schema(7).map(|_| ()).map_err(|error| error.code), Err(40403));
 }
@@ -186,7 +190,7 @@ fn with_fields(body: Json, more: &[(&str, Json)]) -> Json {
 }
 
 #[test]
-fn a_schema_comes_back_as_it_was_registered_and_is_one_whatever_its_comments_are() {
+fn a_schema_keeps_its_text_and_comments_do_not_change_its_id() {
     let state = &mut RegistryState::default();
     let long = "// What is sold.\nsyntax = \"proto3\";\n\nmessage Sale {\n    string city = 1; // where\n}\n";
     let short = "syntax=\"proto3\";message Sale{string city=1;}";
@@ -209,11 +213,11 @@ fn a_schema_comes_back_as_it_was_registered_and_is_one_whatever_its_comments_are
     let sale = |version| with_fields(typed_body("PROTOBUF", user), &[("references", reference(version))]);
     assert_eq!(register(state, "c", &sale(-1)), Ok((1, 3)), "the last version");
     assert_eq!(register(state, "c", &sale(1)), Ok((1, 3)), "which is this one");
-    assert_eq!(state.referrers("meta", 1, false), [3]);
+    assert_eq!(state.referencing_ids("meta", 1, false), [3]);
 }
 
 #[test]
-fn a_schema_with_references_is_found_with_them_in_it() {
+fn a_schema_is_found_with_its_references_inlined() {
     let state = &mut RegistryState::default();
     let city = r#"{"type":"record","name":"City","namespace":"shop","fields":[{"name":"name","type":"string"}]}"#;
     register(state, "city", &typed_body("AVRO", city)).expect("it stands alone");
@@ -230,12 +234,12 @@ fn a_schema_with_references_is_found_with_them_in_it() {
     assert_eq!(register(state, "order", &with_fields(order("\"City\""), &[("references", references)])), Ok((1, 2)));
     assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
     let mut text = SchemaSource::from_json(&order(city)).expect("a schema");
-    state.parse(&mut text, false).expect("parsed");
+    state.parse_schema(&mut text, false).expect("parsed");
     assert_eq!(state.find_version("order", &text, false).map(|(version, _)| version), Some(1));
 }
 
 #[test]
-fn metadata_and_rules_stay_until_others_come() {
+fn metadata_and_rules_are_inherited_until_replaced() {
     let state = &mut RegistryState::default();
     let metadata = |owner: &str| ("metadata", Json::object([("properties", Json::object([("owner", owner.into())]))]));
     let rules = ("ruleSet", Json::object([("domainRules", Json::List(Vec::new()))]));

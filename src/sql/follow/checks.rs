@@ -1,7 +1,7 @@
 //! Checks with SQLite's query plan whether a statement can process single records continuously.
 
 use super::super::QueryError;
-use super::super::statement::{PlanStep, query_plan, tokenize};
+use super::super::statement::{QueryPlanStep, query_plan, tokenize};
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex};
 const STATEFUL_HINT: &str =
     "that needs state over time, and --follow goes record by record: docs/sql.md shows the same query in Flink SQL";
 
-/// Instructions of SQLite's machine that put several rows together.
+/// Opcodes of SQLite's virtual machine that combine several rows.
 const STATEFUL_OPCODES: [(&str, &str); 6] = [
     ("AggStep", "it aggregates"),
     ("AggStep1", "it aggregates"),
@@ -23,7 +23,7 @@ const STATEFUL_OPCODES: [(&str, &str); 6] = [
 
 /// The tables that a statement names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct StatementTables {
+pub struct ReferencedTables {
     pub read: BTreeSet<String>,
     /// Those that it inserts into.
     pub written: BTreeSet<String>,
@@ -31,12 +31,12 @@ pub struct StatementTables {
     pub modifies_rows: bool,
 }
 
-/// Asks SQLite which tables a statement names.
+/// Finds the tables that a statement references, with SQLite's authorizer.
 ///
 /// # Errors
 /// If it is none.
-pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<StatementTables> {
-    let found = Arc::new(Mutex::new(StatementTables::default()));
+pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
+    let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
         let mut collected = super::super::lock(&collected);
@@ -57,9 +57,9 @@ pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<StatementTable
     Ok(tables)
 }
 
-/// The tables that a statement's plan reads. SQLite does not ask the authorizer for one that is only compared by `using`.
+/// The tables that a statement's plan reads. SQLite does not call the authorizer for one that is only compared by `using`.
 fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
-    let named = query_plan(db, sql)?.into_iter().filter_map(|PlanStep { detail, .. }| {
+    let named = query_plan(db, sql)?.into_iter().filter_map(|QueryPlanStep { detail, .. }| {
         detail.strip_prefix("SCAN ").or_else(|| detail.strip_prefix("SEARCH "))?.split(' ').next().map(str::to_owned)
     });
     // Other names are those that the statement itself gives.
@@ -76,7 +76,7 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
 }
 
 /// Whether a statement has a word outside of brackets, quotes and comments.
-fn has_keyword(sql: &str, word: &str) -> bool {
+fn has_top_level_keyword(sql: &str, word: &str) -> bool {
     let mut depth = 0_u32;
     tokenize(sql).into_iter().any(|token| {
         depth = match token {
@@ -93,10 +93,10 @@ fn has_keyword(sql: &str, word: &str) -> bool {
 /// # Errors
 /// What needs state, and where that is done.
 pub(crate) fn validate_stateless(db: &Connection, sql: &str) -> Result<(), QueryError> {
-    let refused = |what: &str| Err(QueryError::Query(format!("{what}: {STATEFUL_HINT}")));
-    for PlanStep { detail, .. } in query_plan(db, sql)? {
+    let reject = |what: &str| Err(QueryError::Query(format!("{what}: {STATEFUL_HINT}")));
+    for QueryPlanStep { detail, .. } in query_plan(db, sql)? {
         if detail.contains("TEMP B-TREE") {
-            return refused(match detail.rsplit(' ').next() {
+            return reject(match detail.rsplit(' ').next() {
                 Some("BY") if detail.contains("GROUP") => "it groups",
                 Some("BY") => "it sorts",
                 _ => "it compares records with each other",
@@ -108,10 +108,10 @@ pub(crate) fn validate_stateless(db: &Connection, sql: &str) -> Result<(), Query
     while let Some(step) = steps.next()? {
         let instruction: String = step.get("opcode")?;
         if let Some((_, what)) = STATEFUL_OPCODES.iter().find(|(name, _)| *name == instruction) {
-            return refused(what);
+            return reject(what);
         }
     }
-    if has_keyword(sql, "limit") { refused("it counts to a limit") } else { Ok(()) }
+    if has_top_level_keyword(sql, "limit") { reject("it counts to a limit") } else { Ok(()) }
 }
 
 #[cfg(test)]

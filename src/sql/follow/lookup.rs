@@ -2,13 +2,13 @@
 //!
 //! Not here: earlier values. A record is joined with the table in its present state.
 
-use super::super::SessionShared;
-use super::super::decoding::{self, RecordPart};
-use super::super::range::ScanRange;
-use super::super::statement::{error_message, quote_identifier};
-use super::super::topic_reader::OffsetBounds;
+use super::super::SqlContext;
+use super::super::decoding::{self, KeyOrValue};
+use super::super::range::TopicScanRange;
+use super::super::statement::{quote_identifier, sqlite_message};
+use super::super::topic_reader::PartitionOffsetRanges;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
@@ -23,13 +23,13 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A table with the latest value of each key of a compacted topic.
 #[derive(Debug)]
-pub struct LookupTable {
+pub struct CompactedTopicTable {
     topic: String,
     updates: mpsc::Receiver<Result<Vec<ConsumerRecord>, String>>,
     task: AbortHandle,
 }
 
-impl Drop for LookupTable {
+impl Drop for CompactedTopicTable {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -37,12 +37,12 @@ impl Drop for LookupTable {
 
 /// Reads new records, after the first ones.
 async fn read_updates(
-    access: ConnectionConfig,
-    ends: OffsetBounds,
+    config: ConnectionConfig,
+    ends: PartitionOffsetRanges,
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
 ) {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut driver = ClientDriver::open(Consumer::unassigned(options), access);
+    let mut driver = TcpDriver::open(Consumer::unassigned(options), config);
     for (partition, (_, end)) in ends {
         driver.client.assign(partition, StartOffset::Offset(end), -1);
     }
@@ -61,48 +61,51 @@ async fn read_updates(
     }
 }
 
-impl LookupTable {
+impl CompactedTopicTable {
     /// Creates the table, and fills it with the existing records.
     ///
     /// # Errors
     /// If the topic cannot be read.
-    pub fn open(db: &Connection, shared: &SessionShared, topic: &str) -> Result<LookupTable, String> {
+    pub fn open(db: &Connection, shared: &SqlContext, topic: &str) -> Result<CompactedTopicTable, String> {
         let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
-        db.execute_batch(&make).map_err(|error| error_message(&error))?;
+        db.execute_batch(&make).map_err(|error| sqlite_message(&error))?;
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
-        let task = shared.runtime.spawn(read_updates(shared.access.clone(), shared.ends(topic), sender)).abort_handle();
-        let lookup = LookupTable { topic: topic.to_owned(), updates, task };
-        let mut feed = shared.open_reader(topic, &ScanRange::default());
-        while let Some((partition, records)) = feed.next()? {
+        let task = shared
+            .runtime
+            .spawn(read_updates(shared.config.clone(), shared.offset_bounds(topic), sender))
+            .abort_handle();
+        let lookup = CompactedTopicTable { topic: topic.to_owned(), updates, task };
+        let mut feed = shared.open_reader(topic, &TopicScanRange::default());
+        while let Some((partition, records)) = feed.next_records()? {
             records
                 .iter()
                 .try_for_each(|record| lookup.upsert(db, shared, partition, record))
-                .map_err(|error| error_message(&error))?;
+                .map_err(|error| sqlite_message(&error))?;
         }
         Ok(lookup)
     }
 
-    /// Takes in new records.
+    /// Applies new records.
     ///
     /// # Errors
     /// If the topic cannot be read any more.
-    pub(crate) fn apply_updates(&mut self, db: &Connection, shared: &SessionShared) -> Result<(), String> {
+    pub(crate) fn apply_updates(&mut self, db: &Connection, shared: &SqlContext) -> Result<(), String> {
         while let Ok(updates) = self.updates.try_recv() {
             for ConsumerRecord { partition, record, .. } in updates? {
-                self.upsert(db, shared, partition.partition, &record).map_err(|error| error_message(&error))?;
+                self.upsert(db, shared, partition.partition, &record).map_err(|error| sqlite_message(&error))?;
             }
         }
         Ok(())
     }
 
-    fn upsert(&self, db: &Connection, shared: &SessionShared, partition: i32, record: &Record) -> rusqlite::Result<()> {
+    fn upsert(&self, db: &Connection, shared: &SqlContext, partition: i32, record: &Record) -> rusqlite::Result<()> {
         let table = quote_identifier(&self.topic);
-        let key = shared.decoder.decode(RecordPart::Key, record.key.as_deref());
+        let key = shared.decoder.decode(KeyOrValue::Key, record.key.as_deref());
         let Some(value) = record.value.as_deref() else {
             return db.prepare_cached(&format!("delete from temp.{table} where key = ?1"))?.execute([key]).map(drop);
         };
-        let value = shared.decoder.decode(RecordPart::Value, Some(value));
+        let value = shared.decoder.decode(KeyOrValue::Value, Some(value));
         let headers = decoding::headers_to_json(&record.headers);
         let row = params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
         db.prepare_cached(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"))?

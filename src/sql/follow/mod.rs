@@ -1,23 +1,23 @@
 //! Continuous queries: a statement filters, changes and enriches every new record of a topic, and writes the result to another topic, exactly once,
 //! with any number of processes.
 //!
-//! The topic is read as a consumer group (`group`). One batch at a time is the table while SQLite runs the statement, and compacted topics are tables
+//! The topic is read as a consumer group (`processor`). One batch at a time is the table while SQLite runs the statement, and compacted topics are tables
 //! that are kept up to date (`lookup`).
 //!
 //! Not here: state over time; `checks` refuses statements that need it.
 
 mod checks;
-mod group;
 mod lookup;
+mod processor;
 
 use super::statement::quote_identifier;
-use super::{Outbox, QueryError, SqlSession, lock};
-use group::{PollOutcome, TransactionalProcessor};
+use super::{InsertTarget, QueryError, SqlSession, lock};
 use kafkarium_admin::topic_copy;
-use kafkarium_client::consumer::OffsetReset;
+use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_workload::any_consumer::new_member_id;
-use lookup::LookupTable;
+use lookup::CompactedTopicTable;
+use processor::{ProcessorPollResult, TransactionalProcessor};
 use rusqlite::{Batch, Statement};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ const RESTART_BACKOFF: Duration = Duration::from_millis(200);
 
 /// The progress of a continuous query.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct FollowProgress {
+pub struct StreamQueryProgress {
     /// Records of the stream that were processed.
     pub read: u64,
     /// Records that were written.
@@ -37,9 +37,9 @@ pub struct FollowProgress {
 }
 
 /// The stream that a continuous query reads, and its lookup tables.
-struct FollowPlan {
+struct StreamQueryPlan {
     stream: String,
-    lookups: Vec<LookupTable>,
+    lookups: Vec<CompactedTopicTable>,
 }
 
 impl SqlSession {
@@ -48,21 +48,21 @@ impl SqlSession {
     ///
     /// # Errors
     /// If the statement needs state over time, or the error is permanent.
-    pub fn follow(
+    pub fn run_continuous(
         &mut self,
         sql: &str,
         group: &str,
-        reset: OffsetReset,
-        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
-    ) -> Result<FollowProgress, QueryError> {
-        let mut plan = self.plan_follow(sql)?;
+        reset: OffsetResetStrategy,
+        on_progress: &mut dyn FnMut(StreamQueryProgress, Option<&str>),
+    ) -> Result<StreamQueryProgress, QueryError> {
+        let mut plan = self.plan_continuous(sql)?;
         self.shared.begin_statement(sql);
         let mut statement = self.db.prepare(sql)?;
         let transactional_id = format!("{group}-{}", new_member_id());
-        let mut progress = FollowProgress::default();
+        let mut progress = StreamQueryProgress::default();
         while !self.shared.monitor.should_stop() {
             let mut processor =
-                TransactionalProcessor::open(&self.shared.access, &plan.stream, group, reset, &transactional_id);
+                TransactionalProcessor::open(&self.shared.config, &plan.stream, group, reset, &transactional_id);
             let ended = self.process_stream(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
             self.shared.runtime.block_on(processor.leave());
             if let Some(reason) = ended.map_err(QueryError::Query)? {
@@ -77,26 +77,26 @@ impl SqlSession {
     fn process_stream(
         &self,
         processor: &mut TransactionalProcessor,
-        plan: &mut FollowPlan,
+        plan: &mut StreamQueryPlan,
         statement: &mut Statement<'_>,
-        progress: &mut FollowProgress,
-        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
+        progress: &mut StreamQueryProgress,
+        on_progress: &mut dyn FnMut(StreamQueryProgress, Option<&str>),
     ) -> Result<Option<String>, String> {
         let (mut leaving, mut in_flight) = (None, 0);
         loop {
             if self.shared.monitor.should_stop() {
                 let since = *leaving.get_or_insert_with(Instant::now);
-                if !processor.is_busy() || since.elapsed() > DRAIN_TIMEOUT {
+                if !processor.in_transaction() || since.elapsed() > DRAIN_TIMEOUT {
                     return Ok(None);
                 }
             }
             match self.shared.runtime.block_on(processor.poll())? {
-                PollOutcome::Continue => {}
-                PollOutcome::Committed(count) => {
+                ProcessorPollResult::Continue => {}
+                ProcessorPollResult::Committed(count) => {
                     progress.read += count as u64;
                     progress.written += in_flight;
                 }
-                PollOutcome::Restart(reason) => return Ok(Some(reason)),
+                ProcessorPollResult::Restart(reason) => return Ok(Some(reason)),
             }
             on_progress(*progress, None);
             if leaving.is_some() {
@@ -108,9 +108,9 @@ impl SqlSession {
             }
             let records = batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
             plan.lookups.iter_mut().try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
-            let made = self.process_batch(&plan.stream, Arc::new(records), statement)?;
-            in_flight = made.len() as u64;
-            processor.begin_transaction(&made)?;
+            let outputs = self.process_batch(&plan.stream, Arc::new(records), statement)?;
+            in_flight = outputs.len() as u64;
+            processor.begin_transaction(&outputs)?;
         }
     }
 
@@ -118,47 +118,47 @@ impl SqlSession {
     fn process_batch(
         &self,
         stream: &str,
-        records: super::RecordOverride,
+        records: super::TopicRecordsOverride,
         statement: &mut Statement<'_>,
     ) -> Result<Vec<ProducerRecord>, String> {
-        self.shared.set_clock();
+        self.shared.update_now();
         {
             let mut state = lock(&self.shared.state);
             state.overrides.insert(stream.to_owned(), records);
-            state.outbox = Outbox::Collected(Vec::new());
+            state.insert_target = InsertTarget::Collected(Vec::new());
         }
-        statement.raw_execute().map_err(|error| super::error_message(&error))?;
-        match std::mem::take(&mut lock(&self.shared.state).outbox) {
-            Outbox::Collected(records) => Ok(records),
+        statement.raw_execute().map_err(|error| super::sqlite_message(&error))?;
+        match std::mem::take(&mut lock(&self.shared.state).insert_target) {
+            InsertTarget::Collected(records) => Ok(records),
             _ => Ok(Vec::new()),
         }
     }
 
     /// Finds the stream that a statement follows, and creates tables for its lookups.
-    fn plan_follow(&mut self, sql: &str) -> Result<FollowPlan, QueryError> {
-        let refused = |reason: String| Err(QueryError::Query(reason));
+    fn plan_continuous(&mut self, sql: &str) -> Result<StreamQueryPlan, QueryError> {
+        let reject = |reason: String| Err(QueryError::Query(reason));
         let mut count = 0;
         let mut batch = Batch::new(&self.db, sql);
-        while super::prepare(&mut batch, &self.db, sql, &mut self.catalogue)?.is_some() {
+        while super::prepare(&mut batch, &self.db, sql, &mut self.catalog)?.is_some() {
             count += 1;
         }
         if count != 1 {
-            return refused("--follow takes one statement".to_owned());
+            return reject("--follow takes one statement".to_owned());
         }
         let named = checks::tables(&mut self.db, sql)?;
-        let is_topic = |name: &&String| self.catalogue.tables().contains(*name);
+        let is_topic = |name: &&String| self.catalog.tables().contains(*name);
         let Some(target) =
             named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
         else {
-            return refused(
+            return reject(
                 "--follow takes an insert into a topic: insert into big_orders (key, value) select …".to_owned(),
             );
         };
         let topics: Vec<String> = named.read.iter().filter(is_topic).filter(|name| *name != target).cloned().collect();
         if named.read.contains(target) {
-            return refused(format!("{target} would be read and written, for ever: insert into another topic"));
+            return reject(format!("{target} would be read and written, for ever: insert into another topic"));
         }
-        let settings = topic_copy::settings(&topics, self.catalogue.remote()).map_err(QueryError::Query)?;
+        let settings = topic_copy::settings(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
             let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
             own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
@@ -170,10 +170,10 @@ impl SqlSession {
             [stream] => stream,
             [] => match topics.iter().min_by_key(position) {
                 Some(stream) => stream,
-                None => return refused("--follow needs a topic to read".to_owned()),
+                None => return reject("--follow needs a topic to read".to_owned()),
             },
             [one, other, ..] => {
-                return refused(format!(
+                return reject(format!(
                     "{one} and {other} are streams, and joining them needs state over time: docs/sql.md shows the same query in Flink SQL. \
                      A topic with cleanup.policy=compact can be looked up"
                 ));
@@ -182,9 +182,9 @@ impl SqlSession {
         let mut lookups = Vec::new();
         for name in topics.iter().filter(|name| *name != stream) {
             self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
-            lookups.push(LookupTable::open(&self.db, &self.shared, name).map_err(QueryError::Query)?);
+            lookups.push(CompactedTopicTable::open(&self.db, &self.shared, name).map_err(QueryError::Query)?);
         }
         checks::validate_stateless(&self.db, sql)?;
-        Ok(FollowPlan { stream: stream.clone(), lookups })
+        Ok(StreamQueryPlan { stream: stream.clone(), lookups })
     }
 }

@@ -1,11 +1,11 @@
 //! Reads a segment without the bodies of its batches: enough to find everything, in a hundredth of the time.
 //!
-//! Invariants: if anything is unexpected, the whole segment is read instead ([`SegmentReplay::read`]), which finds the reason.
+//! Invariants: if anything is unexpected, the whole segment is read instead ([`ParsedSegment::read`]), which finds the reason.
 
-use super::locations::read_exactly;
+use super::locations::read_exact_at;
 use super::op::{self, APPEND};
-use super::replay::{JournalFormat, parse_head};
-use super::{END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, SEGMENT_HEADER, SegmentReplay};
+use super::replay::{JournalFormat, parse_header};
+use super::{END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, ParsedSegment, SEGMENT_HEADER};
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -18,7 +18,7 @@ use std::path::Path;
 /// How much of each record is read at once: all but a batch's body.
 const RECORD_HEAD_BYTES: usize = PREFIX_BYTES + FIXED_BYTES + HEADER_SIZE;
 
-impl SegmentReplay {
+impl ParsedSegment {
     /// Reads a segment, with the bodies of those batches only that `needs_body` selects; these are not checked. `None` if
     /// all of it has to be read: something is missing or damaged, or compaction has rewritten batches there.
     ///
@@ -27,7 +27,7 @@ impl SegmentReplay {
     pub fn read_heads(
         path: &Path,
         needs_body: &dyn Fn(LogId, &BatchHeader) -> bool,
-    ) -> io::Result<Option<SegmentReplay>> {
+    ) -> io::Result<Option<ParsedSegment>> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         let mut head = [0; SEGMENT_HEADER];
@@ -35,7 +35,7 @@ impl SegmentReplay {
             return Ok(None);
         }
         file.read_exact_at(&mut head, 0)?;
-        let Some((JournalFormat::Current, seed, first_op)) = parse_head(&head) else { return Ok(None) };
+        let Some((JournalFormat::Current, seed, first_op)) = parse_header(&head) else { return Ok(None) };
         let (mut at, mut records) = (SEGMENT_HEADER as u64, Vec::new());
         let mut buffer = [0; RECORD_HEAD_BYTES];
         for number in first_op.. {
@@ -70,12 +70,12 @@ impl SegmentReplay {
                 let batch = Batch::without_body(head).ok().filter(|batch| batch.size() + FIXED_BYTES == size as usize);
                 match batch {
                     Some(batch) if needs_body(log, &batch.header) => {
-                        op::parse_op(log, kind, read_exactly(&file, payload_position, batch.size())?.into(), false)
+                        op::parse_op(log, kind, read_exact_at(&file, payload_position, batch.size())?.into(), false)
                     }
                     batch => batch.map(|batch| StorageOp::Append { log, batch }),
                 }
             } else {
-                let covered = Bytes::from(read_exactly(&file, at + PREFIX_BYTES as u64, size as usize)?);
+                let covered = Bytes::from(read_exact_at(&file, at + PREFIX_BYTES as u64, size as usize)?);
                 let is_intact = seed.crc(size, &covered) == crc;
                 let op = is_intact.then(|| op::parse_op(log, kind, covered.slice(FIXED_BYTES..), true)).flatten();
                 op.filter(|op| !matches!(op, StorageOp::Rewrite { .. }))
@@ -85,6 +85,6 @@ impl SegmentReplay {
             at = next;
         }
         let end = usize::try_from(at).map_err(io::Error::other)?;
-        Ok(Some(SegmentReplay { path: path.to_owned(), first_op, records, damage: Vec::new(), end, seed }))
+        Ok(Some(ParsedSegment { path: path.to_owned(), first_op, records, damage: Vec::new(), end, seed }))
     }
 }

@@ -4,7 +4,7 @@
 //! position was removed during the read.
 
 use super::SegmentFile;
-use crate::OpNumber;
+use crate::WriteSeq;
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
 use std::collections::BTreeMap;
@@ -14,29 +14,29 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
-pub struct WriteLocations {
-    segments: RwLock<BTreeMap<OpNumber, SegmentLocations>>,
+pub struct JournalIndex {
+    segments: RwLock<BTreeMap<WriteSeq, SegmentIndex>>,
 }
 
 #[derive(Debug)]
-struct SegmentLocations {
+struct SegmentIndex {
     file: Arc<SegmentFile>,
     /// Where the payload of each write begins, in bytes from the file's beginning.
     payload_positions: Vec<u64>,
 }
 
-impl WriteLocations {
+impl JournalIndex {
     /// Adds the next writes of a segment.
-    pub fn add(&self, first_op: OpNumber, file: &Arc<SegmentFile>, payload_positions: &[u64]) {
+    pub fn add(&self, first_op: WriteSeq, file: &Arc<SegmentFile>, payload_positions: &[u64]) {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let segment = segments
             .entry(first_op)
-            .or_insert_with(|| SegmentLocations { file: Arc::clone(file), payload_positions: Vec::new() });
+            .or_insert_with(|| SegmentIndex { file: Arc::clone(file), payload_positions: Vec::new() });
         segment.payload_positions.extend_from_slice(payload_positions);
     }
 
     /// Removes a segment whose writes are all in the database, before its file is reused.
-    pub fn remove(&self, first_op: OpNumber) {
+    pub fn remove(&self, first_op: WriteSeq) {
         self.segments.write().unwrap_or_else(PoisonError::into_inner).remove(&first_op);
     }
 
@@ -44,9 +44,9 @@ impl WriteLocations {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read(&self, op: OpNumber, length: usize) -> io::Result<Option<Bytes>> {
+    pub fn read(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
         let Some((file, at)) = self.find(op) else { return Ok(None) };
-        let read = file.get().and_then(|file| read_exactly(file.as_file(), at, length));
+        let read = file.get_or_open().and_then(|file| read_exact_at(file.as_file(), at, length));
         // Its file may have been reused meanwhile.
         if self.find(op).is_none() {
             return Ok(None);
@@ -54,7 +54,7 @@ impl WriteLocations {
         read.map(|bytes| Some(bytes.into()))
     }
 
-    fn find(&self, op: OpNumber) -> Option<(Arc<SegmentFile>, u64)> {
+    fn find(&self, op: WriteSeq) -> Option<(Arc<SegmentFile>, u64)> {
         let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
         let (first_op, segment) = segments.range(..=op).next_back()?;
         let at = segment.payload_positions.get(usize::try_from(op - first_op).ok()?)?;
@@ -63,7 +63,7 @@ impl WriteLocations {
 }
 
 /// Reads so many bytes of a file, without clearing the memory for them first.
-pub(super) fn read_exactly(file: &File, mut at: u64, length: usize) -> io::Result<Vec<u8>> {
+pub(super) fn read_exact_at(file: &File, mut at: u64, length: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(length);
     while bytes.len() < length {
         match rustix::io::pread(file, spare_capacity(&mut bytes), at) {
@@ -73,7 +73,7 @@ pub(super) fn read_exactly(file: &File, mut at: u64, length: usize) -> io::Resul
             Err(error) => return Err(error.into()),
         }
     }
-    // More memory may have been reserved than was asked for, and was filled.
+    // More memory may have been reserved than was requested, and was filled.
     bytes.truncate(length);
     Ok(bytes)
 }

@@ -26,11 +26,11 @@ mod op;
 mod replay;
 mod segment_file;
 
-pub use locations::WriteLocations;
-pub use replay::{JournalRecord, ReplayError, SegmentHead, SegmentReplay};
+pub use locations::JournalIndex;
+pub use replay::{JournalRecord, ParsedSegment, SegmentHeader, SegmentReadError};
 pub use segment_file::SegmentFile;
 
-use crate::OpNumber;
+use crate::WriteSeq;
 use crate::files::{self, DataFile};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_engine::io::StorageOp;
@@ -80,7 +80,7 @@ impl CrcSeed {
         crc32c::crc32c_append(crc, covered)
     }
 
-    fn end_mark(self, next_op: OpNumber) -> [u8; END_MARK] {
+    fn end_mark(self, next_op: WriteSeq) -> [u8; END_MARK] {
         let mut mark = [0; END_MARK];
         mark[4..8].copy_from_slice(&self.crc(0, &next_op.to_le_bytes()).to_le_bytes());
         mark[8..].copy_from_slice(&next_op.to_le_bytes());
@@ -90,34 +90,34 @@ impl CrcSeed {
 
 /// A file being written to.
 #[derive(Debug)]
-pub struct Segment {
+pub struct JournalSegment {
     file: Arc<SegmentFile>,
     seed: CrcSeed,
-    first_op: OpNumber,
+    first_op: WriteSeq,
     /// The number of the next write.
-    next_op: OpNumber,
+    next_op: WriteSeq,
     /// Where the next record goes, and the end mark is.
     position: u64,
     /// The file's length.
     length: u64,
     /// The end of the synced records.
-    synced: SyncPoint,
+    synced: SyncedPosition,
     /// Whether other records are votes, metadata or deletions of logs.
     has_votes: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct SyncPoint {
+struct SyncedPosition {
     position: u64,
-    next_op: OpNumber,
+    next_op: WriteSeq,
 }
 
 /// Buffers for encoding, kept between writes, and each log's last write.
 #[derive(Debug, Default)]
-pub struct RecordEncoder {
+pub struct JournalEncoder {
     arena: BytesMut,
     chunks: Vec<WriteChunk>,
-    last_ops: HashMap<LogId, OpNumber>,
+    last_ops: HashMap<LogId, WriteSeq>,
     /// Where the payload of each write of the last group begins in its file.
     payload_positions: Vec<u64>,
     /// The last group has votes, metadata or the deletion of a log.
@@ -130,10 +130,10 @@ enum WriteChunk {
     Shared(Bytes),
 }
 
-impl RecordEncoder {
+impl JournalEncoder {
     /// An encoder that knows the last write of each log that is not flushed.
-    pub fn new(last_ops: HashMap<LogId, OpNumber>) -> RecordEncoder {
-        RecordEncoder { last_ops, ..RecordEncoder::default() }
+    pub fn new(last_ops: HashMap<LogId, WriteSeq>) -> JournalEncoder {
+        JournalEncoder { last_ops, ..JournalEncoder::default() }
     }
 
     /// Where the payload of each write of the last group begins, in bytes from its file's beginning.
@@ -142,14 +142,14 @@ impl RecordEncoder {
     }
 
     /// Encodes writes, the first of which has the number `first_op` and goes to `position`, and an end mark. Returns the number of bytes.
-    fn encode(&mut self, seed: CrcSeed, first_op: OpNumber, position: u64, ops: &[StorageOp]) -> u64 {
+    fn encode(&mut self, seed: CrcSeed, first_op: WriteSeq, position: u64, ops: &[StorageOp]) -> u64 {
         self.arena.clear();
         self.chunks.clear();
         self.payload_positions.clear();
         self.has_votes = false;
         let mut bytes = END_MARK;
         for (number, op) in (first_op..).zip(ops) {
-            let (from, log) = (self.arena.len(), op::log_of(op));
+            let (from, log) = (self.arena.len(), op::owning_log(op));
             self.payload_positions.push(position + (bytes - END_MARK + PREFIX_BYTES + FIXED_BYTES) as u64);
             // A flush drops the batches of a deleted log after any sync, so that has to cover the deletion (`start_offsets.rs`).
             self.has_votes |= log == LogId::METADATA || matches!(op, StorageOp::DeleteLog { .. });
@@ -157,7 +157,7 @@ impl RecordEncoder {
             self.arena.put_u64_le(number);
             self.arena.put_u64_le(self.last_ops.insert(log, number).unwrap_or(0));
             self.arena.put_u64_le(log.0);
-            self.arena.put_u8(op::kind_of(op));
+            self.arena.put_u8(op::kind_code(op));
             let body = op::put_payload(&mut self.arena, op);
             if matches!(op, StorageOp::DeleteLog { .. }) {
                 self.last_ops.remove(&log);
@@ -202,7 +202,7 @@ impl RecordEncoder {
         let held_back = if is_at_once { 0 } else { END_MARK };
         let (start, rest) = (first.start, first.start + held_back);
         first.start = rest;
-        file.change(|file| self.write_chunks(file, position + held_back as u64))?;
+        file.run_observed(|file| self.write_chunks(file, position + held_back as u64))?;
         if !is_at_once {
             file.write_all_at(&self.arena[start..rest], position)?;
         }
@@ -240,12 +240,17 @@ impl RecordEncoder {
     }
 }
 
-impl Segment {
+impl JournalSegment {
     /// Begins a segment, in a new file or in that of an old one (`reuse`), which is renamed.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn create(directory: &Path, generation: u64, first_op: OpNumber, reuse: Option<&Path>) -> io::Result<Segment> {
+    pub fn create(
+        directory: &Path,
+        generation: u64,
+        first_op: WriteSeq,
+        reuse: Option<&Path>,
+    ) -> io::Result<JournalSegment> {
         let salt = RandomState::new().hash_one(generation).to_le_bytes();
         let seed = CrcSeed { generation, salt: u32::from_le_bytes([salt[0], salt[1], salt[2], salt[3]]) };
         let path = directory.join(file_name(seed));
@@ -271,9 +276,9 @@ impl Segment {
         // A power loss may undo this. The header has all that a start needs.
         files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
-        let synced = SyncPoint { position: 0, next_op: first_op };
+        let synced = SyncedPosition { position: 0, next_op: first_op };
         let file = Arc::new(SegmentFile::new(path, file));
-        Ok(Segment { file, seed, first_op, next_op: first_op, position, length, synced, has_votes: false })
+        Ok(JournalSegment { file, seed, first_op, next_op: first_op, position, length, synced, has_votes: false })
     }
 
     /// A segment from before a restart that is needed until its flush, and gets no more writes. Syncs the votes and
@@ -281,7 +286,7 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn from_replay(replay: &SegmentReplay, all: bool) -> io::Result<Segment> {
+    pub fn from_replay(replay: &ParsedSegment, all: bool) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let (position, next_op) = (replay.end as u64, replay.next_op());
@@ -289,14 +294,14 @@ impl Segment {
         if is_synced {
             file.as_file().sync_data()?;
         }
-        Ok(Segment {
+        Ok(JournalSegment {
             length: file.as_file().metadata()?.len(),
             file: Arc::new(SegmentFile::new(replay.path.clone(), file)),
             seed: replay.seed,
             first_op: replay.first_op,
             next_op,
             position,
-            synced: SyncPoint { position: if is_synced { position } else { SEGMENT_HEADER as u64 }, next_op },
+            synced: SyncedPosition { position: if is_synced { position } else { SEGMENT_HEADER as u64 }, next_op },
             has_votes: false,
         })
     }
@@ -305,9 +310,9 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error; the segment must not be written to after that.
-    pub fn append(&mut self, ops: &[StorageOp], encoder: &mut RecordEncoder) -> io::Result<()> {
+    pub fn append(&mut self, ops: &[StorageOp], encoder: &mut JournalEncoder) -> io::Result<()> {
         let bytes = encoder.encode(self.seed, self.next_op, self.position, ops);
-        let (file, end) = (self.file.get()?, self.position + bytes);
+        let (file, end) = (self.file.get_or_open()?, self.position + bytes);
         if end > self.length {
             self.length = end.next_multiple_of(GROWTH_BYTES);
             file.set_len(self.length)?;
@@ -331,9 +336,9 @@ impl Segment {
         Ok(())
     }
 
-    /// Notes that another thread has synced everything appended.
+    /// Records that another thread has synced everything appended.
     pub fn mark_synced(&mut self) {
-        self.synced = SyncPoint { position: self.position, next_op: self.next_op };
+        self.synced = SyncedPosition { position: self.position, next_op: self.next_op };
         self.has_votes = false;
     }
 
@@ -354,12 +359,12 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn lose_power(&mut self) -> io::Result<()> {
+    pub fn simulate_power_loss(&mut self) -> io::Result<()> {
         if self.synced.position == 0 {
             // Not even the header was synced.
             return files::remove_file(self.path());
         }
-        let file = self.file.get()?;
+        let file = self.file.get_or_open()?;
         // The end mark comes first, because the process can be killed meanwhile.
         file.write_all_at(&self.seed.end_mark(self.synced.next_op), self.synced.position)?;
         let end = self.synced.position + END_MARK as u64;
@@ -378,12 +383,12 @@ impl Segment {
     }
 
     /// The number of its first write.
-    pub fn first_op(&self) -> OpNumber {
+    pub fn first_op(&self) -> WriteSeq {
         self.first_op
     }
 
     /// The number that its next write would have.
-    pub fn next_op(&self) -> OpNumber {
+    pub fn next_op(&self) -> WriteSeq {
         self.next_op
     }
 
@@ -391,9 +396,9 @@ impl Segment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn retire(self) -> io::Result<PathBuf> {
+    pub fn mark_spare(self) -> io::Result<PathBuf> {
         // Not zeros: a segment whose beginning the disk has lost must not be mistaken for a retired one.
-        self.file.get()?.write_all_at(RETIRED_MAGIC, 0)?;
+        self.file.get_or_open()?.write_all_at(RETIRED_MAGIC, 0)?;
         Ok(self.path().to_owned())
     }
 }

@@ -21,7 +21,7 @@ pub(super) const LAST_KIND: u8 = REWRITE;
 
 /// The log whose order of writes an operation belongs to. Named values of the broker belong to the metadata log,
 /// because votes, epochs and that log are valid only together.
-pub(super) fn log_of(op: &StorageOp) -> LogId {
+pub(super) fn owning_log(op: &StorageOp) -> LogId {
     let owner = || match op {
         StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => meta_owner(key),
         _ => None,
@@ -30,7 +30,7 @@ pub(super) fn log_of(op: &StorageOp) -> LogId {
 }
 
 /// The number by which an operation's kind is known in the journal.
-pub(super) fn kind_of(op: &StorageOp) -> u8 {
+pub(super) fn kind_code(op: &StorageOp) -> u8 {
     match op {
         StorageOp::CreateLog { .. } => CREATE,
         StorageOp::DeleteLog { .. } => DELETE,

@@ -9,7 +9,7 @@
 
 use super::op::{self, APPEND, LAST_KIND};
 use super::{CrcSeed, END_MARK, FIXED_BYTES, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
-use crate::OpNumber;
+use crate::WriteSeq;
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::HEADER_SIZE;
@@ -27,11 +27,11 @@ const V1_FIXED_BYTES: usize = 9;
 /// The most zeros that a record can begin with: its length or its number is not 0.
 const ZEROS_MAX: usize = 15;
 /// No store has written so many operations: larger numbers are damage.
-const LARGEST_OP: OpNumber = 1 << 56;
+const LARGEST_OP: WriteSeq = 1 << 56;
 
 /// Why a segment cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum ReplayError {
+pub enum SegmentReadError {
     /// The disk's error.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -43,9 +43,9 @@ pub enum ReplayError {
 /// A valid write.
 #[derive(Debug, Clone)]
 pub struct JournalRecord {
-    pub number: OpNumber,
+    pub number: WriteSeq,
     /// The number of the last write to the same log, 0 if that was flushed long ago; `None` in the first format.
-    pub previous: Option<OpNumber>,
+    pub previous: Option<WriteSeq>,
     pub log: LogId,
     /// What was written.
     pub op: StorageOp,
@@ -55,67 +55,67 @@ pub struct JournalRecord {
 
 /// A position in a segment where writes are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SegmentDamage {
+pub struct SegmentGap {
     /// Where in the file.
     pub at: usize,
-    /// The numbers of the writes; ends with [`OpNumber::MAX`] if it is unknown how many there were.
-    pub missing: Range<OpNumber>,
+    /// The numbers of the writes; ends with [`WriteSeq::MAX`] if it is unknown how many there were.
+    pub missing: Range<WriteSeq>,
     /// The log whose write it was, if it is a single one with a valid head.
     pub log: Option<LogId>,
 }
 
-/// What a segment's file holds.
+/// The contents of a segment's file: its valid writes, and the gaps between them.
 #[derive(Debug)]
-pub struct SegmentReplay {
+pub struct ParsedSegment {
     pub path: PathBuf,
     /// The number of its first write.
-    pub first_op: OpNumber,
+    pub first_op: WriteSeq,
     /// Its valid writes, in order.
     pub records: Vec<JournalRecord>,
     /// What is missing, in order.
-    pub damage: Vec<SegmentDamage>,
+    pub damage: Vec<SegmentGap>,
     /// Where the records end.
     pub end: usize,
     pub(super) seed: CrcSeed,
 }
 
-/// What is known of a segment before it is read.
+/// The generation and the first write of a segment, from its header.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SegmentHead {
+pub struct SegmentHeader {
     pub path: PathBuf,
     /// Its place among the segments.
     pub generation: u64,
     /// The number of its first write; 0 if unknown.
-    pub first_op: OpNumber,
+    pub first_op: WriteSeq,
 }
 
-impl SegmentHead {
+impl SegmentHeader {
     /// Reads the beginning of a segment's file, and the rest only if that is damaged. `None` if the file is empty or retired.
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<SegmentHead>, ReplayError> {
+    pub fn read(path: &Path) -> Result<Option<SegmentHeader>, SegmentReadError> {
         let mut head = Vec::with_capacity(SEGMENT_HEADER);
         File::open(path)?.take(SEGMENT_HEADER as u64).read_to_end(&mut head)?;
-        let known = parse_head(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
+        let known = parse_header(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
         let known = match known {
             Some(known) => Some(known),
-            None => SegmentReplay::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
+            None => ParsedSegment::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
         };
-        Ok(known.map(|(generation, first_op)| SegmentHead { path: path.to_owned(), generation, first_op }))
+        Ok(known.map(|(generation, first_op)| SegmentHeader { path: path.to_owned(), generation, first_op }))
     }
 }
 
-/// What is at a position.
-enum Frame {
+/// A record or an end mark at a position of a segment.
+enum JournalFrame {
     Record(JournalRecord, usize),
     /// A batch with a valid head and a damaged body.
     BadBody {
-        number: OpNumber,
+        number: WriteSeq,
         log: LogId,
         next: usize,
     },
-    End(OpNumber),
+    End(WriteSeq),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -124,42 +124,42 @@ pub(super) enum JournalFormat {
     Current,
 }
 
-struct SegmentReader<'a> {
+struct SegmentParser<'a> {
     bytes: &'a Bytes,
     format: JournalFormat,
     seed: CrcSeed,
     /// The number of the next write; `None` while not even the first is known.
-    expected: Option<OpNumber>,
+    expected: Option<WriteSeq>,
     /// Whether the checksums of batches are checked.
     checks_batches: bool,
 }
 
-impl SegmentReplay {
+impl ParsedSegment {
     /// Reads a segment's file; `None` if it was never used, or is retired.
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<SegmentReplay>, ReplayError> {
-        SegmentReplay::parse(path, &Bytes::from(std::fs::read(path)?))
+    pub fn read(path: &Path) -> Result<Option<ParsedSegment>, SegmentReadError> {
+        ParsedSegment::parse(path, &Bytes::from(std::fs::read(path)?))
     }
 
     /// Reads back a segment that this process has written. Batches are not checked here: each reader of a batch checks it.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_back(path: &Path) -> Result<Option<SegmentReplay>, ReplayError> {
-        SegmentReplay::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
+    pub fn read_unchecked(path: &Path) -> Result<Option<ParsedSegment>, SegmentReadError> {
+        ParsedSegment::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
     }
 
     /// Parses a segment.
     ///
     /// # Errors
     /// If a newer program has written it.
-    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<SegmentReplay>, ReplayError> {
-        SegmentReplay::parse_with(path, bytes, true)
+    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedSegment>, SegmentReadError> {
+        ParsedSegment::parse_with(path, bytes, true)
     }
 
-    fn parse_with(path: &Path, bytes: &Bytes, checks_batches: bool) -> Result<Option<SegmentReplay>, ReplayError> {
+    fn parse_with(path: &Path, bytes: &Bytes, checks_batches: bool) -> Result<Option<ParsedSegment>, SegmentReadError> {
         let (generation, salt) = parse_file_name(path);
         let head = bytes.get(..SEGMENT_HEADER).unwrap_or_default();
         if head.starts_with(RETIRED_MAGIC) || (!bytes.is_empty() && bytes.iter().all(|byte| *byte == 0)) {
@@ -167,16 +167,16 @@ impl SegmentReplay {
         }
         let format = if salt.is_some() { JournalFormat::Current } else { JournalFormat::V1 };
         let from_name = CrcSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
-        let (format, seed, first_op) = match parse_head(head) {
+        let (format, seed, first_op) = match parse_header(head) {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
             None => match unknown_format(head) {
-                Some(unknown) => return Err(ReplayError::UnknownFormat(unknown)),
+                Some(unknown) => return Err(SegmentReadError::UnknownFormat(unknown)),
                 None => (format, from_name, None),
             },
         };
-        Ok(Some(SegmentReader { bytes, format, seed, expected: first_op, checks_batches }.replay(path, first_op)))
+        Ok(Some(SegmentParser { bytes, format, seed, expected: first_op, checks_batches }.replay(path, first_op)))
     }
 
     /// Whether nothing was ever written to it.
@@ -184,8 +184,8 @@ impl SegmentReplay {
         self.records.is_empty() && self.damage.is_empty()
     }
 
-    /// The number after its last write, even if that is missing; [`OpNumber::MAX`] if it is unknown how many are.
-    pub fn next_op(&self) -> OpNumber {
+    /// The number after its last write, even if that is missing; [`WriteSeq::MAX`] if it is unknown how many are.
+    pub fn next_op(&self) -> WriteSeq {
         let last = self.records.last().map_or(self.first_op, |record| record.number + 1);
         last.max(self.damage.last().map_or(0, |damage| damage.missing.end))
     }
@@ -196,38 +196,38 @@ impl SegmentReplay {
     }
 }
 
-impl SegmentReader<'_> {
-    fn replay(mut self, path: &Path, first_op: Option<OpNumber>) -> SegmentReplay {
+impl SegmentParser<'_> {
+    fn replay(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedSegment {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let (mut records, mut damage) = (Vec::new(), Vec::new());
         loop {
             let frame = self.frame_at(at).or_else(|| self.torn_end_mark(at)).or_else(|| {
                 let found = self.next_frame(at)?;
-                damage.extend(self.damage_before(at, SegmentReader::number_of(&found.1)));
+                damage.extend(self.gap_before(at, SegmentParser::op_number(&found.1)));
                 at = found.0;
                 Some(found.1)
             });
             match frame {
-                Some(Frame::Record(record, next)) => {
-                    damage.extend(self.damage_before(at, record.number));
+                Some(JournalFrame::Record(record, next)) => {
+                    damage.extend(self.gap_before(at, record.number));
                     self.expected = Some(record.number + 1);
                     records.push(record);
                     at = next;
                 }
-                Some(Frame::BadBody { number, log, next }) => {
-                    damage.extend(self.damage_before(at, number));
-                    damage.push(SegmentDamage { at, missing: number..number + 1, log: Some(log) });
+                Some(JournalFrame::BadBody { number, log, next }) => {
+                    damage.extend(self.gap_before(at, number));
+                    damage.push(SegmentGap { at, missing: number..number + 1, log: Some(log) });
                     self.expected = Some(number + 1);
                     at = next;
                 }
-                Some(Frame::End(next_op)) => {
-                    damage.extend(self.damage_before(at, next_op));
+                Some(JournalFrame::End(next_op)) => {
+                    damage.extend(self.gap_before(at, next_op));
                     break;
                 }
                 None => {
                     if self.format == JournalFormat::Current {
                         let from = self.expected.unwrap_or(0);
-                        damage.push(SegmentDamage { at, missing: from..OpNumber::MAX, log: None });
+                        damage.push(SegmentGap { at, missing: from..WriteSeq::MAX, log: None });
                     }
                     break;
                 }
@@ -235,12 +235,12 @@ impl SegmentReader<'_> {
         }
         let first = records.first().map(|record: &JournalRecord| record.number);
         let first_op = first_op.or(first).unwrap_or(0);
-        SegmentReplay { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
+        ParsedSegment { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
     }
 
     /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
     /// record. That record was never acknowledged.
-    fn torn_end_mark(&self, at: usize) -> Option<Frame> {
+    fn torn_end_mark(&self, at: usize) -> Option<JournalFrame> {
         let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX_BYTES)?;
         let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
         let found = self.bytes.get(at..at + END_MARK)?;
@@ -252,25 +252,25 @@ impl SegmentReader<'_> {
             let crc = self.seed.crc(length, crc_covered(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
             torn[4..replaced].copy_from_slice(&crc.to_le_bytes()[..replaced - 4]);
         }
-        (found == torn).then_some(Frame::End(number))
+        (found == torn).then_some(JournalFrame::End(number))
     }
 
     /// What is missing before a write.
-    fn damage_before(&mut self, at: usize, number: OpNumber) -> Option<SegmentDamage> {
+    fn gap_before(&mut self, at: usize, number: WriteSeq) -> Option<SegmentGap> {
         let expected = self.expected.replace(number)?;
-        (expected < number).then_some(SegmentDamage { at, missing: expected..number, log: None })
+        (expected < number).then_some(SegmentGap { at, missing: expected..number, log: None })
     }
 
-    fn number_of(frame: &Frame) -> OpNumber {
+    fn op_number(frame: &JournalFrame) -> WriteSeq {
         match frame {
-            Frame::Record(JournalRecord { number, .. }, _) | Frame::BadBody { number, .. } | Frame::End(number) => {
-                *number
-            }
+            JournalFrame::Record(JournalRecord { number, .. }, _)
+            | JournalFrame::BadBody { number, .. }
+            | JournalFrame::End(number) => *number,
         }
     }
 
     /// The next valid record or end mark after a damaged place.
-    fn next_frame(&self, at: usize) -> Option<(usize, Frame)> {
+    fn next_frame(&self, at: usize) -> Option<(usize, JournalFrame)> {
         let length = self.bytes.get(at..at + 4).map(|mut length| length.get_u32_le() as usize);
         let expected =
             length.and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length)).filter(|next| *next > at);
@@ -280,8 +280,8 @@ impl SegmentReader<'_> {
             probable.or_else(|| self.candidate_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?))))?;
         Some(match frame {
             // Without numbers it is unknown how many are missing: at least one.
-            Frame::Record(record, next) if self.format == JournalFormat::V1 => {
-                (at, Frame::Record(JournalRecord { number: record.number + 1, ..record }, next))
+            JournalFrame::Record(record, next) if self.format == JournalFormat::V1 => {
+                (at, JournalFrame::Record(JournalRecord { number: record.number + 1, ..record }, next))
             }
             frame => (at, frame),
         })
@@ -299,14 +299,14 @@ impl SegmentReader<'_> {
         })
     }
 
-    fn frame_at(&self, at: usize) -> Option<Frame> {
+    fn frame_at(&self, at: usize) -> Option<JournalFrame> {
         match self.format {
             JournalFormat::V1 => self.v1_frame(at),
-            JournalFormat::Current => self.current_frame(at),
+            JournalFormat::Current => self.v2_frame(at),
         }
     }
 
-    fn current_frame(&self, at: usize) -> Option<Frame> {
+    fn v2_frame(&self, at: usize) -> Option<JournalFrame> {
         let head = self.bytes.get(at..at.checked_add(END_MARK)?)?;
         let number = (&head[8..]).get_u64_le();
         let is_plausible = match self.expected {
@@ -319,7 +319,7 @@ impl SegmentReader<'_> {
         let mut prefix = head;
         let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
         if length == 0 {
-            return (self.seed.crc(0, &head[8..]) == crc).then_some(Frame::End(number));
+            return (self.seed.crc(0, &head[8..]) == crc).then_some(JournalFrame::End(number));
         }
         let (payload_position, next) = self.payload(at, length, FIXED_BYTES)?;
         let mut fixed = &payload_position[8..];
@@ -331,13 +331,16 @@ impl SegmentReader<'_> {
         Some(match op::parse_op(log, kind, body, self.checks_batches) {
             Some(op) => {
                 let payload_position = (next - payload_position.len() + FIXED_BYTES) as u64;
-                Frame::Record(JournalRecord { number, previous: Some(previous), log, op, payload_position }, next)
+                JournalFrame::Record(
+                    JournalRecord { number, previous: Some(previous), log, op, payload_position },
+                    next,
+                )
             }
-            None => Frame::BadBody { number, log, next },
+            None => JournalFrame::BadBody { number, log, next },
         })
     }
 
-    fn v1_frame(&self, at: usize) -> Option<Frame> {
+    fn v1_frame(&self, at: usize) -> Option<JournalFrame> {
         let mut prefix = self.bytes.get(at..at.checked_add(PREFIX_BYTES)?)?;
         let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
         let (payload_position, next) = self.payload(at, length, V1_FIXED_BYTES)?;
@@ -347,10 +350,10 @@ impl SegmentReader<'_> {
         }
         let body = self.bytes.slice(next - payload_position.len() + V1_FIXED_BYTES..next);
         let op = op::parse_op(log, kind, body, self.checks_batches)?;
-        let log = op::log_of(&op);
+        let log = op::owning_log(&op);
         let (number, payload_position) =
             (self.expected.unwrap_or(1), (next - payload_position.len() + V1_FIXED_BYTES) as u64);
-        Some(Frame::Record(JournalRecord { number, previous: None, log, op, payload_position }, next))
+        Some(JournalFrame::Record(JournalRecord { number, previous: None, log, op, payload_position }, next))
     }
 
     /// What a record's length counts, and where the next record begins.
@@ -383,7 +386,7 @@ fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {
 }
 
 /// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it fits only the right one.
-pub(super) fn parse_head(head: &[u8]) -> Option<(JournalFormat, CrcSeed, OpNumber)> {
+pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, CrcSeed, WriteSeq)> {
     let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
     let with_mark = |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
     let mut rest = fields;

@@ -30,7 +30,7 @@ impl SegmentFile {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn get(&self) -> io::Result<Arc<DataFile>> {
+    pub fn get_or_open(&self) -> io::Result<Arc<DataFile>> {
         if let Some(file) = &*lock_unpoisoned(&self.open) {
             return Ok(Arc::clone(file));
         }
@@ -42,10 +42,10 @@ impl SegmentFile {
     /// # Errors
     /// The disk's error.
     pub fn sync(&self, evicts: bool) -> io::Result<()> {
-        let file = self.get()?;
+        let file = self.get_or_open()?;
         file.as_file().sync_data()?;
         if evicts {
-            evict(file.as_file());
+            evict_page_cache(file.as_file());
         }
         Ok(())
     }
@@ -57,7 +57,7 @@ impl SegmentFile {
 }
 
 #[cfg(target_os = "linux")]
-fn evict(file: &File) {
+fn evict_page_cache(file: &File) {
     // Only advice: pages that stay do no harm.
     let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
 }

@@ -1,13 +1,13 @@
 //! Tests the journal with damaged files: only written data is read back, missing data is reported, and nothing panics.
 
-use super::replay::{ReplayError, SegmentDamage};
+use super::replay::{SegmentGap, SegmentReadError};
 use super::*;
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use proptest::prelude::*;
 
-const FIRST_OP: OpNumber = 17;
+const FIRST_OP: WriteSeq = 17;
 
 fn batch(base_offset: i64, body: usize) -> Batch {
     let mut head = [0; HEADER_SIZE];
@@ -34,25 +34,25 @@ fn ops() -> Vec<StorageOp> {
     ]
 }
 
-fn write_segment(ops: &[StorageOp]) -> (tempfile::TempDir, Segment) {
+fn write_segment(ops: &[StorageOp]) -> (tempfile::TempDir, JournalSegment) {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut segment = Segment::create(directory.path(), 3, FIRST_OP, None).expect("a segment");
-    let mut encoder = RecordEncoder::default();
+    let mut segment = JournalSegment::create(directory.path(), 3, FIRST_OP, None).expect("a segment");
+    let mut encoder = JournalEncoder::default();
     for ops in ops.chunks(3) {
         segment.append(ops, &mut encoder).expect("written");
     }
     (directory, segment)
 }
 
-fn read(path: &Path) -> SegmentReplay {
-    SegmentReplay::read(path).expect("readable").expect("a segment")
+fn read(path: &Path) -> ParsedSegment {
+    ParsedSegment::read(path).expect("readable").expect("a segment")
 }
 
 fn debug_texts<'a>(ops: impl IntoIterator<Item = &'a StorageOp>) -> Vec<String> {
     ops.into_iter().map(|op| format!("{op:?}")).collect()
 }
 
-fn read_ops(replay: &SegmentReplay) -> Vec<String> {
+fn read_ops(replay: &ParsedSegment) -> Vec<String> {
     debug_texts(replay.records.iter().map(|record| &record.op))
 }
 
@@ -72,7 +72,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
     let (_directory, segment) = write_segment(&ops);
     let (full, heads) = (
         read(segment.path()),
-        SegmentReplay::read_heads(segment.path(), &|_, _| false).expect("readable").expect("sound"),
+        ParsedSegment::read_heads(segment.path(), &|_, _| false).expect("readable").expect("sound"),
     );
     assert_eq!((heads.first_op, heads.next_op(), heads.end), (full.first_op, full.next_op(), full.end));
     for (head, full) in heads.records.iter().zip(&full.records) {
@@ -88,7 +88,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
         }
     }
     let bytes = std::fs::read(segment.path()).expect("readable");
-    let file = segment.file().get().expect("open");
+    let file = segment.file().get_or_open().expect("open");
     let bodies: Vec<Range<usize>> = full
         .records
         .iter()
@@ -102,7 +102,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
         .collect();
     for at in 0..full.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
-        let is_taken = SegmentReplay::read_heads(segment.path(), &|_, _| false).expect("readable").is_some();
+        let is_taken = ParsedSegment::read_heads(segment.path(), &|_, _| false).expect("readable").is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
         assert_eq!(is_taken, at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");
@@ -110,12 +110,12 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
 }
 
 #[test]
-fn what_a_reused_file_still_holds_does_not_count() {
+fn old_records_in_a_reused_file_are_ignored() {
     let (directory, segment) = write_segment(&ops());
-    let old = segment.retire().expect("retired");
-    assert!(SegmentReplay::read(&old).expect("readable").is_none());
-    let mut segment = Segment::create(directory.path(), 4, 29, Some(&old)).expect("reused");
-    segment.append(&ops()[..2], &mut RecordEncoder::default()).expect("written");
+    let old = segment.mark_spare().expect("retired");
+    assert!(ParsedSegment::read(&old).expect("readable").is_none());
+    let mut segment = JournalSegment::create(directory.path(), 4, 29, Some(&old)).expect("reused");
+    segment.append(&ops()[..2], &mut JournalEncoder::default()).expect("written");
     let replay = read(segment.path());
     assert_eq!((read_ops(&replay), &replay.damage[..]), (debug_texts(&ops()[..2]), &[][..]));
 }
@@ -123,12 +123,12 @@ fn what_a_reused_file_still_holds_does_not_count() {
 #[test]
 fn power_loss_leaves_what_was_synced() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut segment = Segment::create(directory.path(), 1, 1, None).expect("a segment");
-    let mut encoder = RecordEncoder::default();
+    let mut segment = JournalSegment::create(directory.path(), 1, 1, None).expect("a segment");
+    let mut encoder = JournalEncoder::default();
     segment.append(&ops()[..3], &mut encoder).expect("written");
     segment.sync().expect("synced");
     segment.append(&ops()[3..], &mut encoder).expect("written");
-    segment.lose_power().expect("cut");
+    segment.simulate_power_loss().expect("cut");
     let replay = read(segment.path());
     assert_eq!((read_ops(&replay), &replay.damage[..]), (debug_texts(&ops()[..3]), &[][..]));
 }
@@ -154,10 +154,10 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
     for at in 0..*bounds.last().expect("an end") + END_MARK {
         let mut bytes = bytes.clone();
         bytes[at] ^= 0x10;
-        let replay = SegmentReplay::parse(segment.path(), &Bytes::from(bytes)).expect("known").expect("a segment");
+        let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes)).expect("known").expect("a segment");
         let hit = bounds.windows(2).position(|record| (record[0]..record[1]).contains(&at));
         let mut expected = debug_texts(&ops());
-        let missing: Vec<_> = replay.damage.iter().map(|damage: &SegmentDamage| damage.missing.clone()).collect();
+        let missing: Vec<_> = replay.damage.iter().map(|damage: &SegmentGap| damage.missing.clone()).collect();
         match hit {
             Some(hit) => {
                 expected.remove(hit);
@@ -166,21 +166,21 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
             }
             // The file's name repeats the head, so nothing is lost there. Without the end mark the number of writes is unknown.
             None if at < SEGMENT_HEADER => assert!(missing.is_empty(), "byte {at}"),
-            None => assert_eq!(missing, std::slice::from_ref(&(FIRST_OP + 12..OpNumber::MAX)), "byte {at}"),
+            None => assert_eq!(missing, std::slice::from_ref(&(FIRST_OP + 12..WriteSeq::MAX)), "byte {at}"),
         }
         assert_eq!(read_ops(&replay), expected, "byte {at}");
     }
 }
 
 #[test]
-fn a_cut_file_is_known_as_one() {
+fn a_truncated_file_is_detected() {
     let (_directory, segment) = write_segment(&ops());
     let bytes = std::fs::read(segment.path()).expect("readable");
     let bounds = bounds(&bytes);
     for cut in [0, 20, bounds[2], bounds[2] + 5, bounds[11] + 1, bounds[12] + 3] {
-        let replay = SegmentReplay::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
+        let replay = ParsedSegment::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
         let replay = replay.expect("known").expect("a segment");
-        assert!(replay.damage.last().is_some_and(|damage| damage.missing.end == OpNumber::MAX), "cut at {cut}");
+        assert!(replay.damage.last().is_some_and(|damage| damage.missing.end == WriteSeq::MAX), "cut at {cut}");
         assert!(debug_texts(&ops()).starts_with(&read_ops(&replay)), "cut at {cut}");
     }
 }
@@ -194,12 +194,12 @@ fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
         let (_directory, mut segment) = write_segment(std::slice::from_ref(&first));
         let before = std::fs::read(segment.path()).expect("readable");
         assert_eq!(bounds(&before)[1], page - replaced);
-        segment.append(&ops()[1..3], &mut RecordEncoder::default()).expect("written");
+        segment.append(&ops()[1..3], &mut JournalEncoder::default()).expect("written");
         let mut bytes = std::fs::read(segment.path()).expect("readable");
         let second_page = page..page - replaced + END_MARK;
         let is_torn = bytes[second_page.clone()] != before[second_page.clone()];
         bytes[second_page.clone()].copy_from_slice(&before[second_page]);
-        let parse = |bytes: &[u8]| SegmentReplay::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
+        let parse = |bytes: &[u8]| ParsedSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
         let replay = parse(&bytes).expect("a segment");
         assert_eq!((replay.records.len(), replay.damage), (if is_torn { 1 } else { 3 }, Vec::new()), "{replaced}");
         bytes[page] ^= 1;
@@ -212,11 +212,11 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     let (_directory, segment) = write_segment(&ops());
     let mut bytes = std::fs::read(segment.path()).expect("readable");
     bytes[7] = b'7';
-    let replay = SegmentReplay::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
-    assert_eq!(read_ops(&replay), debug_texts(&ops()), "the checksum says which format it is");
+    let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+    assert_eq!(read_ops(&replay), debug_texts(&ops()), "the checksum identifies the format");
     bytes[28] ^= 1;
-    let refused = SegmentReplay::parse(segment.path(), &Bytes::from(bytes)).expect_err("nobody knows it");
-    assert!(matches!(refused, ReplayError::UnknownFormat(format) if format == "07"));
+    let refused = ParsedSegment::parse(segment.path(), &Bytes::from(bytes)).expect_err("an unknown format");
+    assert!(matches!(refused, SegmentReadError::UnknownFormat(format) if format == "07"));
 }
 
 proptest! {
@@ -231,25 +231,25 @@ proptest! {
         bytes[range.clone()].fill(with);
         let touches = |record: &[usize]| before[record[0]..record[1]] != bytes[record[0]..record[1]];
         let touched: Vec<bool> = bounds.windows(2).map(touches).collect();
-        let replay = SegmentReplay::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+        let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
         let expected: Vec<String> = debug_texts(&ops()).into_iter().zip(&touched).filter(|(_, touched)| !**touched).map(|(op, _)| op).collect();
         prop_assert_eq!(read_ops(&replay), expected);
-        let is_reported = |number: OpNumber| replay.damage.iter().any(|damage| damage.missing.contains(&number));
+        let is_reported = |number: WriteSeq| replay.damage.iter().any(|damage| damage.missing.contains(&number));
         for (number, touched) in (FIRST_OP..).zip(&touched) {
             // It is unknown how many writes are missing before the first remaining one.
             let is_known = replay.first_op == FIRST_OP || number > replay.first_op;
-            prop_assert!(!touched || is_reported(number) || !is_known, "write {} is missing without a word", number);
+            prop_assert!(!touched || is_reported(number) || !is_known, "write {} is missing and not reported", number);
         }
     }
 
     #[test]
-    fn any_bytes_are_survived(bytes in prop::collection::vec(any::<u8>(), 0..600), keeps_head in any::<bool>()) {
+    fn arbitrary_bytes_never_panic(bytes in prop::collection::vec(any::<u8>(), 0..600), keeps_head in any::<bool>()) {
         let (_directory, segment) = write_segment(&[]);
         let mut all = if keeps_head { std::fs::read(segment.path()).expect("readable")[..SEGMENT_HEADER].to_vec() } else { Vec::new() };
         all.extend(bytes);
         let old = Path::new("journal-0000000003");
         for path in [segment.path(), old] {
-            drop(SegmentReplay::parse(path, &Bytes::from(all.clone())));
+            drop(ParsedSegment::parse(path, &Bytes::from(all.clone())));
         }
     }
 }

@@ -6,9 +6,9 @@
 use crate::files::DataFile;
 use std::path::Path;
 
-/// The file that names the run in which a store was open last.
+/// The file with the id of the boot in which the store was last open.
 const BOOT_FILE: &str = "boot";
-/// The file with the id of the machine's present run, on Linux only.
+/// The file with the id of the machine's current boot, on Linux only.
 const BOOT_ID_PATH: &str = "/proc/sys/kernel/random/boot_id";
 
 /// Whether the store was opened since the machine was started.
@@ -17,7 +17,7 @@ pub fn is_same_boot(directory: &Path) -> bool {
         .is_ok_and(|present| std::fs::read(directory.join(BOOT_FILE)).is_ok_and(|last| last == present))
 }
 
-/// Notes that the store is open, and has lost nothing unnoticed. An interrupted start must not count.
+/// Records that the store is open, and has lost nothing unnoticed. An interrupted start must not count.
 pub fn record_boot(directory: &Path) {
     if !is_same_boot(directory)
         && let Ok(present) = std::fs::read(BOOT_ID_PATH)
@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_counts_from_when_everything_was_read_until_the_machine_stops() {
+    fn a_boot_id_matches_from_its_recording_until_a_reboot() {
         let directory = tempfile::tempdir().expect("a directory");
         assert!(!is_same_boot(directory.path()));
         record_boot(directory.path());

@@ -4,7 +4,7 @@
 //! (`recovery/repair.rs`). A file of an unknown format ends the opening, and stays unchanged. After damage everything is moved to the database at
 //! once, so that the next opening does not find the same damage again. The store counts as cleanly closed only if the mark has the number of the very
 //! last write. Without damage only one segment of the journal at a time is in memory, and of all but its newest part only the headers of batches are
-//! read, unless the machine was rebooted without a clean stop. A file that shows a loss is removed only after the note is in the database.
+//! read, unless the machine was rebooted without a clean stop. A file that shows a loss is removed only after the loss marker is in the database.
 //!
 //! Not here: the state that the broker rebuilds from its logs (`Broker::recover`), and its reaction to losses.
 
@@ -12,13 +12,13 @@ mod boot;
 mod repair;
 
 use crate::backlog::close_oldest_file;
-use crate::flush::{FlushChanges, LogRow};
-use crate::full_segment::FullSegment;
-use crate::journal::{ReplayError, Segment, SegmentHead, SegmentReplay, WriteLocations};
-use crate::redb::{self, DatabaseContents, DatabaseError, LogDatabase, OpenedDatabase};
-use crate::start_offsets::SyncedStarts;
+use crate::flush::{FlushChanges, StoredLogInfo};
+use crate::full_segment::SealedSegment;
+use crate::journal::{JournalIndex, JournalSegment, ParsedSegment, SegmentHeader, SegmentReadError};
+use crate::redb::{self, DatabaseError, DatabaseMetadata, LogDatabase, OpenedDatabase};
+use crate::start_offsets::SyncedLogStarts;
 use crate::tail::{CachedLog, StoreCache};
-use crate::{Durability, OpNumber, StoreError, StoreOptions, durable_file, files};
+use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
 use kafkarium_protocol::ids::LogId;
 use repair::JournalRepair;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -50,21 +50,21 @@ pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
 pub struct RecoveredStore {
     pub tables: LogDatabase,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, LogRow>,
+    pub rows: BTreeMap<LogId, StoredLogInfo>,
     /// The last write in the database.
-    pub flushed_op: OpNumber,
+    pub flushed_op: WriteSeq,
     /// Memory, with everything recovered in it.
-    pub tail: StoreCache,
+    pub cache: StoreCache,
     /// The segments whose writes are not in the database, oldest first.
-    pub waiting: VecDeque<FullSegment>,
+    pub waiting: VecDeque<SealedSegment>,
     /// Where each of these writes lies.
-    pub locations: WriteLocations,
+    pub locations: JournalIndex,
     /// The last of them to each log.
-    pub last_of_logs: HashMap<LogId, OpNumber>,
+    pub last_op_by_log: HashMap<LogId, WriteSeq>,
     /// The last write of all.
-    pub last_op: OpNumber,
+    pub last_op: WriteSeq,
     /// The segment for new writes.
-    pub current: Segment,
+    pub current: JournalSegment,
     pub generation: u64,
     /// Whether the store was closed cleanly.
     pub was_clean: bool,
@@ -83,34 +83,34 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let database = directory.join(DATABASE_FILE);
     let in_database = |error| StoreError::Database { path: database.clone(), error };
     let OpenedDatabase { tables, contents, lost } = redb::open(&database, options.cache_bytes).map_err(in_database)?;
-    let clean_mark = read_clean_mark(directory).map_err(io_error_at(directory))?;
+    let clean_mark = read_clean_marker(directory).map_err(io_error_at(directory))?;
 
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
     let older = match clean_mark.is_some() || boot::is_same_boot(directory) {
-        true => count_older(&heads, options.backlog_bytes).map_err(io_error_at(directory))?,
+        true => count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?,
         false => 0,
     };
-    let DatabaseContents { mut rows, meta, flushed: mut flushed_op } = contents;
+    let DatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
-        let logs = rows.iter().map(|(id, row)| (*id, CachedLog::cold(row.partition, &row.topic, row.extent)));
+        let logs = rows.iter().map(|(id, row)| (*id, CachedLog::uncached(row.partition, &row.topic, row.bounds)));
         let mut repair = JournalRepair::new(StoreCache::with_eviction(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_holes(&tables.first_holes());
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
-    let (mut repair, mut journal) = match JournalReplay::from_heads(options, begin(meta), &heads[..older])? {
+    let (mut repair, mut journal) = match RecoveredSegments::from_heads(options, begin(meta), &heads[..older])? {
         Some(replayed) => replayed,
-        None => (begin(spare), JournalReplay::new(options, flushed_op)),
+        None => (begin(spare), RecoveredSegments::new(options, flushed_op)),
     };
     journal.add_remaining(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));
-    let JournalReplay { mut waiting, locations, damaged, after_damage, .. } = journal;
+    let RecoveredSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
     let is_rewritten = is_damaged || !repair.unflushed.is_empty();
     if is_rewritten {
-        for FullSegment { segment, writes, last_op, .. } in waiting.drain(..) {
-            let ops = writes.read(flushed_op, &SyncedStarts::default()).map_err(io_error_at(directory))?;
+        for SealedSegment { segment, writes, last_op, .. } in waiting.drain(..) {
+            let ops = writes.read(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
             tables.commit(&FlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
             flushed_op = last_op;
             obsolete.push(segment.path().to_owned());
@@ -124,8 +124,8 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
             files::rename(&path, &directory.join(format!("{DAMAGED_PREFIX}{name}"))).map_err(io_error_at(&path))?;
         }
     }
-    let JournalRepair { tail, last_op, last_of_logs, .. } = repair;
-    let current = Segment::create(directory, generation, last_op + 1, None).map_err(io_error_at(directory))?;
+    let JournalRepair { cache, last_op, last_op_by_log, .. } = repair;
+    let current = JournalSegment::create(directory, generation, last_op + 1, None).map_err(io_error_at(directory))?;
     // After the new segment: a log directory without files counts as lost.
     for path in obsolete.into_iter().chain([directory.join(CLEAN_MARK_FILE)]) {
         files::remove_file(&path).map_err(io_error_at(&path))?;
@@ -136,10 +136,10 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         tables,
         rows,
         flushed_op,
-        tail,
+        cache,
         waiting,
-        locations: if is_rewritten { WriteLocations::default() } else { locations },
-        last_of_logs,
+        locations: if is_rewritten { JournalIndex::default() } else { locations },
+        last_op_by_log,
         last_op,
         current,
         generation,
@@ -147,14 +147,14 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     })
 }
 
-/// The journal's segments, sorted by what becomes of them.
-struct JournalReplay<'a> {
+/// The journal's segments at recovery, sorted into unflushed, damaged and obsolete ones.
+struct RecoveredSegments<'a> {
     options: &'a StoreOptions,
     /// The last write in the database.
-    flushed: OpNumber,
+    flushed: WriteSeq,
     /// Complete segments without missing writes before them.
-    waiting: VecDeque<FullSegment>,
-    locations: WriteLocations,
+    waiting: VecDeque<SealedSegment>,
+    locations: JournalIndex,
     /// The files in which something is missing.
     damaged: Vec<PathBuf>,
     /// The others after the first damage.
@@ -163,28 +163,28 @@ struct JournalReplay<'a> {
     obsolete: Vec<PathBuf>,
 }
 
-impl JournalReplay<'_> {
-    fn new(options: &StoreOptions, flushed: OpNumber) -> JournalReplay<'_> {
+impl RecoveredSegments<'_> {
+    fn new(options: &StoreOptions, flushed: WriteSeq) -> RecoveredSegments<'_> {
         let (damaged, after_damage, obsolete) = (Vec::new(), Vec::new(), Vec::new());
-        let (waiting, locations) = (VecDeque::new(), WriteLocations::default());
-        JournalReplay { options, flushed, waiting, locations, damaged, after_damage, obsolete }
+        let (waiting, locations) = (VecDeque::new(), JournalIndex::default());
+        RecoveredSegments { options, flushed, waiting, locations, damaged, after_damage, obsolete }
     }
 
     /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are needed too.
     fn from_heads<'a>(
         options: &'a StoreOptions,
         mut repair: JournalRepair,
-        heads: &[SegmentHead],
-    ) -> Result<Option<(JournalRepair, JournalReplay<'a>)>, StoreError> {
-        let mut journal = JournalReplay::new(options, repair.last_op);
+        heads: &[SegmentHeader],
+    ) -> Result<Option<(JournalRepair, RecoveredSegments<'a>)>, StoreError> {
+        let mut journal = RecoveredSegments::new(options, repair.last_op);
         for head in heads {
-            let replay = SegmentReplay::read_heads(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
+            let replay = ParsedSegment::read_heads(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
             let Some(replay) = replay else { return Ok(None) };
             let next = replay.next_op();
             journal.add_segment(&mut repair, replay, Some(next))?;
             // Batches without bodies must not stay in memory for readers.
-            repair.tail.evict(0, journal.flushed, repair.last_op);
-            if !repair.is_intact() || repair.tail.hot_bytes() > 0 {
+            repair.cache.evict(0, journal.flushed, repair.last_op);
+            if !repair.is_intact() || repair.cache.hot_bytes() > 0 {
                 return Ok(None);
             }
         }
@@ -192,7 +192,7 @@ impl JournalReplay<'_> {
     }
 
     /// Adds all segments that were not added yet.
-    fn add_remaining(&mut self, repair: &mut JournalRepair, heads: &[SegmentHead]) -> Result<(), StoreError> {
+    fn add_remaining(&mut self, repair: &mut JournalRepair, heads: &[SegmentHeader]) -> Result<(), StoreError> {
         let taken = self.waiting.len() + self.obsolete.len();
         for (n, head) in heads.iter().enumerate().skip(taken) {
             // A segment ends where the next one begins, whatever is left of it.
@@ -209,26 +209,26 @@ impl JournalReplay<'_> {
     fn add_segment(
         &mut self,
         repair: &mut JournalRepair,
-        replay: SegmentReplay,
-        next: Option<OpNumber>,
+        replay: ParsedSegment,
+        next: Option<WriteSeq>,
     ) -> Result<(), StoreError> {
         let path = replay.path.clone();
         if replay.is_empty() || next.unwrap_or_else(|| replay.next_op()) <= self.flushed + 1 {
             self.obsolete.push(path);
             return Ok(());
         }
-        let segment =
-            Segment::from_replay(&replay, self.options.durability == Durability::Sync).map_err(io_error_at(&path))?;
+        let segment = JournalSegment::from_replay(&replay, self.options.durability == Durability::Sync)
+            .map_err(io_error_at(&path))?;
         let payloads: Vec<u64> = replay.records.iter().map(|record| record.payload_position).collect();
-        let is_intact = repair.add_segment(replay, next.unwrap_or(OpNumber::MAX));
+        let is_intact = repair.add_segment(replay, next.unwrap_or(WriteSeq::MAX));
         if !is_intact {
             self.damaged.push(path);
         } else if repair.is_intact() {
             self.locations.add(segment.first_op(), segment.file(), &payloads);
             let ops = std::mem::take(&mut repair.unflushed);
-            self.waiting.push_back(FullSegment::new(segment, &ops, repair.last_op, Instant::now()));
+            self.waiting.push_back(SealedSegment::new(segment, &ops, repair.last_op, Instant::now()));
             close_oldest_file(&self.waiting);
-            repair.tail.evict(self.options.hot_bytes, self.flushed, repair.last_op);
+            repair.cache.evict(self.options.hot_bytes, self.flushed, repair.last_op);
         } else {
             self.after_damage.push(path);
         }
@@ -237,7 +237,7 @@ impl JournalReplay<'_> {
 }
 
 /// How many segments are older than the newest ones that have so many bytes together.
-fn count_older(heads: &[SegmentHead], newest_bytes: u64) -> io::Result<usize> {
+fn count_older_segments(heads: &[SegmentHeader], newest_bytes: u64) -> io::Result<usize> {
     let mut bytes = 0;
     for (n, head) in heads.iter().enumerate().rev() {
         if bytes >= newest_bytes {
@@ -249,22 +249,22 @@ fn count_older(heads: &[SegmentHead], newest_bytes: u64) -> io::Result<usize> {
 }
 
 /// Reads a segment; `None` if it holds nothing.
-fn read_segment(path: &Path) -> Result<Option<SegmentReplay>, StoreError> {
-    SegmentReplay::read(path).map_err(|error| to_store_error(path, error))
+fn read_segment(path: &Path) -> Result<Option<ParsedSegment>, StoreError> {
+    ParsedSegment::read(path).map_err(|error| to_store_error(path, error))
 }
 
-fn to_store_error(path: &Path, error: ReplayError) -> StoreError {
+fn to_store_error(path: &Path, error: SegmentReadError) -> StoreError {
     match error {
-        ReplayError::Io(error) => io_error_at(path)(error),
-        ReplayError::UnknownFormat(format) => StoreError::NewerFormat { path: path.to_owned(), format },
+        SegmentReadError::Io(error) => io_error_at(path)(error),
+        SegmentReadError::UnknownFormat(format) => StoreError::NewerFormat { path: path.to_owned(), format },
     }
 }
 
 /// The journal's files: those that hold something, in order, and the paths of the others.
-fn find_segments(directory: &Path) -> Result<(Vec<SegmentHead>, Vec<PathBuf>), StoreError> {
+fn find_segments(directory: &Path) -> Result<(Vec<SegmentHeader>, Vec<PathBuf>), StoreError> {
     let (mut heads, mut obsolete) = (Vec::new(), Vec::new());
     for path in segment_paths(directory).map_err(io_error_at(directory))? {
-        match SegmentHead::read(&path).map_err(|error| to_store_error(&path, error))? {
+        match SegmentHeader::read(&path).map_err(|error| to_store_error(&path, error))? {
             Some(head) => heads.push(head),
             None => obsolete.push(path),
         }
@@ -275,26 +275,26 @@ fn find_segments(directory: &Path) -> Result<(Vec<SegmentHead>, Vec<PathBuf>), S
 
 /// The mark of a clean stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct CleanMark {
-    last_op: OpNumber,
+struct CleanShutdownMarker {
+    last_op: WriteSeq,
 }
 
 /// Marks the store as cleanly closed after a write.
-pub fn set_clean_mark(directory: &Path, last_op: OpNumber) -> io::Result<()> {
+pub fn write_clean_marker(directory: &Path, last_op: WriteSeq) -> io::Result<()> {
     let number = last_op.to_string();
     let text = format!("{number} {:08x}\n", crc32c::crc32c(number.as_bytes()));
     durable_file::write_atomic(&directory.join(CLEAN_MARK_FILE), text.as_bytes())
 }
 
 /// Reads the mark. A damaged mark does not count; that of 0adaa24 has no checksum.
-fn read_clean_mark(directory: &Path) -> io::Result<Option<CleanMark>> {
+fn read_clean_marker(directory: &Path) -> io::Result<Option<CleanShutdownMarker>> {
     match std::fs::read(directory.join(CLEAN_MARK_FILE)) {
         Ok(bytes) => {
             let text = String::from_utf8_lossy(&bytes).into_owned();
             let mut fields = text.split_whitespace();
             let number = fields.next().unwrap_or_default();
             let is_intact = fields.next().is_none_or(|sum| sum == format!("{:08x}", crc32c::crc32c(number.as_bytes())));
-            Ok(number.parse().ok().filter(|_| is_intact).map(|last_op| CleanMark { last_op }))
+            Ok(number.parse().ok().filter(|_| is_intact).map(|last_op| CleanShutdownMarker { last_op }))
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
@@ -305,7 +305,7 @@ fn read_clean_mark(directory: &Path) -> io::Result<Option<CleanMark>> {
 ///
 /// # Errors
 /// If the database is in use or the disk fails.
-pub fn compact(directory: &Path, options: &StoreOptions) -> Result<u64, StoreError> {
+pub fn compact_database(directory: &Path, options: &StoreOptions) -> Result<u64, StoreError> {
     let path = directory.join(DATABASE_FILE);
     let failed = |error: DatabaseError| StoreError::Database { path: path.clone(), error };
     let mut tables = LogDatabase::open(&path, options.cache_bytes).map_err(failed)?;

@@ -3,15 +3,15 @@
 //! Every record names the previous write to the same log. So a log with a complete chain has lost nothing, and a log
 //! with a gap keeps what came before it (Kafka's `LogSegment.recover` also truncates only the damaged log). If no later
 //! record refers to a missing write, its log is unknown: every log without later writes may have lost its end, and is
-//! noted as such.
+//! recorded as such.
 //!
-//! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations are noted as lost
-//! ([`StoreLosses`]) in the same flush.
+//! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations are recorded as lost
+//! ([`StoreDataLoss`]) in the same flush.
 
-use crate::OpNumber;
-use crate::journal::{JournalRecord, SegmentReplay};
+use crate::WriteSeq;
+use crate::journal::{JournalRecord, ParsedSegment};
 use crate::tail::StoreCache;
-use kafkarium_engine::data_loss::{LogLoss, StoreLosses};
+use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::{LogId, PartitionId};
 use std::collections::{BTreeSet, HashMap};
@@ -19,8 +19,8 @@ use std::ops::Range;
 
 /// Writes that are missing.
 #[derive(Debug)]
-struct Gap {
-    missing: Range<OpNumber>,
+struct JournalGap {
+    missing: Range<WriteSeq>,
     reason: String,
 }
 
@@ -28,45 +28,45 @@ struct Gap {
 #[derive(Debug)]
 pub struct JournalRepair {
     /// The recovered state.
-    pub tail: StoreCache,
+    pub cache: StoreCache,
     /// The writes of the journal that count and are not in the database, in order. They are flushed before newer ones.
     pub unflushed: Vec<StorageOp>,
     /// The number of the last write, even if it is missing.
-    pub last_op: OpNumber,
+    pub last_op: WriteSeq,
     /// The number of the last write to each log that the journal has, counted or not.
-    pub last_of_logs: HashMap<LogId, OpNumber>,
-    flushed: OpNumber,
-    gaps: Vec<Gap>,
+    pub last_op_by_log: HashMap<LogId, WriteSeq>,
+    flushed: WriteSeq,
+    gaps: Vec<JournalGap>,
     /// Missing writes whose log is known.
-    claimed: BTreeSet<OpNumber>,
+    attributed: BTreeSet<WriteSeq>,
     /// Logs whose later writes do not count.
     broken: BTreeSet<LogId>,
-    lost: StoreLosses,
+    lost: StoreDataLoss,
 }
 
 impl JournalRepair {
     /// Begins with what the database holds, and what is missing there.
-    pub fn new(tail: StoreCache, flushed: OpNumber, lost: StoreLosses) -> JournalRepair {
+    pub fn new(cache: StoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalRepair {
         JournalRepair {
-            tail,
+            cache,
             unflushed: Vec::new(),
             last_op: flushed,
-            last_of_logs: HashMap::new(),
+            last_op_by_log: HashMap::new(),
             flushed,
             gaps: Vec::new(),
-            claimed: BTreeSet::new(),
+            attributed: BTreeSet::new(),
             broken: BTreeSet::new(),
             lost,
         }
     }
 
-    /// Notes ranges of the database that cannot be read, except those that were noted before.
+    /// Records ranges of the database that cannot be read, except those that were recorded before.
     pub fn record_holes(&mut self, holes: &[(LogId, Range<i64>)]) {
-        let recorded = self.tail.meta_keys(kafkarium_engine::io::LOSS_META_PREFIX);
+        let recorded = self.cache.meta_keys(kafkarium_engine::io::LOSS_META_PREFIX);
         for (log, hole) in holes {
-            let Some(partition) = self.tail.log(*log).map(|log| log.partition) else { continue };
+            let Some(partition) = self.cache.log(*log).map(|log| log.partition) else { continue };
             let reason = "the database is damaged there".to_owned();
-            let loss = LogLoss { from: hole.start, until: Some(hole.end), is_certain: true, reason };
+            let loss = LostLogRange { from: hole.start, until: Some(hole.end), is_certain: true, reason };
             if !recorded.contains(&kafkarium_engine::data_loss::loss_key(partition)) {
                 self.lost.partitions.insert(partition, loss);
             }
@@ -79,15 +79,15 @@ impl JournalRepair {
     }
 
     /// Adds a segment that ends before the write `next`. Returns whether nothing was missing in it or before it.
-    pub fn add_segment(&mut self, replay: SegmentReplay, next: OpNumber) -> bool {
+    pub fn add_segment(&mut self, replay: ParsedSegment, next: WriteSeq) -> bool {
         let name = replay.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let before = self.gaps.len();
         if replay.first_op > self.last_op + 1 {
             let missing = self.last_op + 1..replay.first_op;
-            self.gaps.push(Gap { missing, reason: format!("a part of the journal before {name} is missing") });
+            self.gaps.push(JournalGap { missing, reason: format!("a part of the journal before {name} is missing") });
         }
         let mut damage = replay.damage.into_iter().peekable();
-        let mut record_damage = |repair: &mut JournalRepair, up_to: OpNumber| {
+        let mut record_damage = |repair: &mut JournalRepair, up_to: WriteSeq| {
             while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
                 // A file without a header does not know its first write. The numbers must not go back: memory finds batches by them.
                 let missing = found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);
@@ -95,13 +95,13 @@ impl JournalRepair {
                     continue;
                 }
                 let reason = format!("{name} is damaged at byte {}", found.at);
-                repair.last_op = if missing.end == OpNumber::MAX { missing.start } else { missing.end - 1 };
+                repair.last_op = if missing.end == WriteSeq::MAX { missing.start } else { missing.end - 1 };
                 if let Some(log) = found.log {
-                    repair.claimed.insert(missing.start);
+                    repair.attributed.insert(missing.start);
                     repair.mark_broken(log, &reason);
-                    repair.last_of_logs.insert(log, missing.start);
+                    repair.last_op_by_log.insert(log, missing.start);
                 }
-                repair.gaps.push(Gap { missing, reason });
+                repair.gaps.push(JournalGap { missing, reason });
             }
         };
         for record in replay.records {
@@ -110,17 +110,17 @@ impl JournalRepair {
                 self.apply(record);
             }
         }
-        record_damage(self, OpNumber::MAX);
+        record_damage(self, WriteSeq::MAX);
         self.gaps.len() == before
     }
 
     fn apply(&mut self, record: JournalRecord) {
         let JournalRecord { number, previous, log, op, .. } = record;
-        let last = self.last_of_logs.insert(log, number).unwrap_or(0);
+        let last = self.last_op_by_log.insert(log, number).unwrap_or(0);
         self.last_op = number;
         match previous {
             Some(previous) if previous > self.flushed && previous != last => {
-                self.claimed.insert(previous);
+                self.attributed.insert(previous);
                 self.mark_broken(log, &self.gap_reason(previous));
             }
             // The first format has no chains: there a log that continues at its end counts as complete.
@@ -134,16 +134,16 @@ impl JournalRepair {
             StorageOp::PutMeta { .. } | StorageOp::DeleteMeta { .. } if log == LogId::METADATA => {}
             StorageOp::DeleteLog { .. } => _ = self.broken.remove(&log),
             _ if self.broken.contains(&log) => return self.skip_op(log, &op),
-            StorageOp::CreateLog { .. } if self.tail.log(log).is_some() => return,
+            StorageOp::CreateLog { .. } if self.cache.log(log).is_some() => return,
             StorageOp::CreateLog { .. } => {}
-            _ if self.tail.log(log).is_none() && !self.gaps.is_empty() => {
+            _ if self.cache.log(log).is_none() && !self.gaps.is_empty() => {
                 let reason = self.gap_reason(number);
                 self.lost.everything.get_or_insert(reason);
                 return;
             }
             _ => {}
         }
-        self.tail.apply(&op, number);
+        self.cache.apply(&op, number);
         self.unflushed.push(op);
     }
 
@@ -151,19 +151,19 @@ impl JournalRepair {
     fn continues_log(&self, op: &StorageOp) -> bool {
         match op {
             StorageOp::Append { log, batch } => {
-                self.tail.log(*log).is_some_and(|log| log.extent.end == batch.header.base_offset)
+                self.cache.log(*log).is_some_and(|log| log.bounds.end == batch.header.base_offset)
             }
             StorageOp::Rewrite { .. } | StorageOp::Truncate { .. } => false,
             _ => true,
         }
     }
 
-    fn gap_reason(&self, number: OpNumber) -> String {
+    fn gap_reason(&self, number: WriteSeq) -> String {
         let gap = self.gaps.iter().rev().find(|gap| gap.missing.start <= number);
         gap.map_or_else(|| "a part of the journal is missing".to_owned(), |gap| gap.reason.clone())
     }
 
-    /// Notes that a log has lost writes here: its later ones do not count.
+    /// Records that a log has lost writes here: its later ones do not count.
     fn mark_broken(&mut self, log: LogId, reason: &str) {
         if log == LogId::METADATA {
             self.lost.values.get_or_insert_with(|| reason.to_owned());
@@ -171,26 +171,26 @@ impl JournalRepair {
         if !self.broken.insert(log) {
             return self.clear_loss_end(log);
         }
-        let Some(found) = self.tail.log(log) else {
+        let Some(found) = self.cache.log(log) else {
             if log != LogId::METADATA {
                 self.lost.everything.get_or_insert_with(|| reason.to_owned());
             }
             return;
         };
-        let loss = LogLoss { from: found.extent.end, until: None, is_certain: true, reason: reason.to_owned() };
+        let loss = LostLogRange { from: found.bounds.end, until: None, is_certain: true, reason: reason.to_owned() };
         self.lost.partitions.insert(found.partition, loss);
     }
 
     /// A log with a gap may have lost a later write too, so the omitted ones do not show its end.
     fn clear_loss_end(&mut self, log: LogId) {
-        if let Some(loss) = self.tail.log(log).and_then(|found| self.lost.partitions.get_mut(&found.partition)) {
+        if let Some(loss) = self.cache.log(log).and_then(|found| self.lost.partitions.get_mut(&found.partition)) {
             loss.until = None;
         }
     }
 
     /// The omitted writes show how far the log went.
     fn skip_op(&mut self, log: LogId, op: &StorageOp) {
-        let partition = self.tail.log(log).map(|log| log.partition);
+        let partition = self.cache.log(log).map(|log| log.partition);
         if let StorageOp::Append { batch, .. } = op
             && let Some(loss) = partition.and_then(|partition| self.lost.partitions.get_mut(&partition))
         {
@@ -198,16 +198,16 @@ impl JournalRepair {
         }
     }
 
-    /// Notes what is missing, as the last writes. `closed_at` is the last write that a clean stop has recorded. Returns
+    /// Records what is missing, as the last writes. `closed_at` is the last write that a clean stop has recorded. Returns
     /// whether anything is missing.
-    pub fn finish(&mut self, closed_at: Option<OpNumber>) -> bool {
+    pub fn finish(&mut self, closed_at: Option<WriteSeq>) -> bool {
         if let Some(closed_at) = closed_at.filter(|closed_at| *closed_at > self.last_op) {
             let reason = "the store was closed with more than is there".to_owned();
-            self.gaps.push(Gap { missing: self.last_op + 1..closed_at + 1, reason });
+            self.gaps.push(JournalGap { missing: self.last_op + 1..closed_at + 1, reason });
             self.last_op = closed_at;
         }
         for gap in std::mem::take(&mut self.gaps) {
-            let known = self.claimed.range(gap.missing.clone()).count() as u64;
+            let known = self.attributed.range(gap.missing.clone()).count() as u64;
             if gap.missing.end - gap.missing.start > known {
                 self.record_possible_loss(&gap);
             }
@@ -217,23 +217,23 @@ impl JournalRepair {
         }
         for op in self.lost.to_ops() {
             self.last_op += 1;
-            self.tail.apply(&op, self.last_op);
+            self.cache.apply(&op, self.last_op);
             self.unflushed.push(op);
         }
         true
     }
 
     /// The log of some missing writes is unknown: each log without later writes may have lost them.
-    fn record_possible_loss(&mut self, gap: &Gap) {
-        let is_older = |log: LogId| self.last_of_logs.get(&log).is_none_or(|last| *last < gap.missing.end);
+    fn record_possible_loss(&mut self, gap: &JournalGap) {
+        let is_older = |log: LogId| self.last_op_by_log.get(&log).is_none_or(|last| *last < gap.missing.end);
         let suspects: Vec<(PartitionId, i64)> = self
-            .tail
+            .cache
             .iter()
             .filter(|(log, _)| is_older(*log))
-            .map(|(_, log)| (log.partition, log.extent.end))
+            .map(|(_, log)| (log.partition, log.bounds.end))
             .collect();
         for (partition, from) in suspects {
-            let loss = LogLoss { from, until: None, is_certain: false, reason: gap.reason.clone() };
+            let loss = LostLogRange { from, until: None, is_certain: false, reason: gap.reason.clone() };
             self.lost.partitions.entry(partition).or_insert(loss);
         }
         if is_older(LogId::METADATA) {

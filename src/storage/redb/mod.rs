@@ -6,7 +6,7 @@
 //! in the same transaction, so the file is consistent whenever it is opened.
 //!
 //! Batches that compaction has rewritten are in a third table, by their first offset, because they may be longer than before and the stream has no
-//! room for them. They leave a gap in the stream; the first batch after a gap starts a value and is in the index (`redb/rewriting.rs`). A log is both
+//! space for them. They leave a gap in the stream; the first batch after a gap starts a value and is in the index (`redb/compacted.rs`). A log is both
 //! tables, merged by offset.
 //!
 //! Invariants: the first batch of a log is in the index, so a search never starts in the middle of a batch. Positions only grow, also after a
@@ -14,22 +14,22 @@
 //!
 //! Not here: writes between flushes, and any cache of batches (`tail.rs`).
 
+mod compacted;
 mod holes;
-mod rewriting;
 mod salvage;
 mod snapshot;
 mod stream;
 mod writer;
 
-use crate::flush::{FlushChanges, LogRow};
+use crate::flush::{FlushChanges, StoredLogInfo};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 pub use salvage::{OpenedDatabase, open};
 
-use crate::checked_file::{CheckedFile, checksums_path};
-use crate::{OpNumber, files, lock_unpoisoned, panic_message};
+use crate::checksummed_file::{ChecksummedFile, checksums_path};
+use crate::{WriteSeq, files, lock_unpoisoned, panic_message};
 use bytes::Bytes;
-use holes::DamagedRanges;
-use kafkarium_engine::panics::{caught, silence_expected};
+use holes::DamagedOffsetRanges;
+use kafkarium_engine::panics::{catch_expected, silence_expected};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;
@@ -38,8 +38,8 @@ use std::ops::{ControlFlow, Range};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
-use stream::{floor_value, locate, missing_byte_error, walk_headers};
-use writer::FlushWriter;
+use stream::{floor_value, lookup_position, missing_byte_error, visit_headers};
+use writer::DbFlushWriter;
 
 /// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
 /// KiB.
@@ -59,11 +59,11 @@ const FORMAT_KEY: &str = "format";
 const FLUSHED_KEY: &str = "flushed";
 
 /// The batch tables, opened for reading as the last flush left them.
-struct ReadSnapshot {
+struct DbReadSnapshot {
     data: ReadOnlyTable<(u64, u64), &'static [u8]>,
     index: ReadOnlyTable<(u64, i64), u64>,
     logs: ReadOnlyTable<u64, &'static [u8]>,
-    rewritten: Option<rewriting::RunTable>,
+    rewritten: Option<compacted::CompactedRunTable>,
 }
 
 type Result<T> = std::result::Result<T, DatabaseError>;
@@ -125,12 +125,12 @@ from_redb!(
 
 /// Everything but the batches.
 #[derive(Debug, Default)]
-pub struct DatabaseContents {
-    pub rows: BTreeMap<LogId, LogRow>,
+pub struct DatabaseMetadata {
+    pub rows: BTreeMap<LogId, StoredLogInfo>,
     /// The named values.
     pub meta: BTreeMap<String, Bytes>,
     /// The number of the last write that is in here.
-    pub flushed: OpNumber,
+    pub flushed: WriteSeq,
 }
 
 /// A broker's database. Created at its first flush: a broker that has written nothing has no file.
@@ -139,9 +139,9 @@ pub struct LogDatabase {
     path: PathBuf,
     cache_bytes: usize,
     database: RwLock<Option<Arc<Database>>>,
-    snapshot: snapshot::SnapshotCache,
+    snapshot: snapshot::DbSnapshotCache,
     /// Offsets that are known to be unreadable.
-    holes: Mutex<DamagedRanges>,
+    holes: Mutex<DamagedOffsetRanges>,
     /// The number of the last write in it.
     flushed: AtomicU64,
 }
@@ -172,18 +172,18 @@ impl LogDatabase {
             path: path.to_owned(),
             cache_bytes,
             database: RwLock::default(),
-            snapshot: snapshot::SnapshotCache::default(),
+            snapshot: snapshot::DbSnapshotCache::default(),
             holes: Mutex::default(),
             flushed: AtomicU64::new(0),
         }
     }
 
-    fn current(&self) -> Option<Arc<Database>> {
+    fn database(&self) -> Option<Arc<Database>> {
         self.database.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn open_or_create(&self) -> Result<Arc<Database>> {
-        if let Some(database) = self.current() {
+        if let Some(database) = self.database() {
             return Ok(database);
         }
         let database = Arc::new(if self.path.exists() { self.open_at(&self.path)? } else { self.create_new()? });
@@ -193,8 +193,8 @@ impl LogDatabase {
 
     fn open_at(&self, path: &Path) -> Result<Database> {
         silence_expected();
-        let file = CheckedFile::open(path).map_err(io_error)?;
-        catch_damage(|| {
+        let file = ChecksummedFile::open(path).map_err(io_error)?;
+        catch_redb_panic(|| {
             let mut builder = Database::builder();
             builder.set_cache_size(self.cache_bytes);
             Ok(builder.create_with_backend(file)?)
@@ -224,13 +224,13 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or another format.
-    pub fn load(&self) -> Result<DatabaseContents> {
-        catch_damage(|| self.load_all())
+    pub fn load_metadata(&self) -> Result<DatabaseMetadata> {
+        catch_redb_panic(|| self.try_load_metadata())
     }
 
-    fn load_all(&self) -> Result<DatabaseContents> {
-        let mut contents = DatabaseContents::default();
-        let Some(database) = self.current() else { return Ok(contents) };
+    fn try_load_metadata(&self) -> Result<DatabaseMetadata> {
+        let mut contents = DatabaseMetadata::default();
+        let Some(database) = self.database() else { return Ok(contents) };
         let read = database.begin_read()?;
         let store = match read.open_table(STORE) {
             Ok(store) => store,
@@ -246,14 +246,15 @@ impl LogDatabase {
         for entry in read.open_table(LOGS)?.iter()? {
             let (id, row) = entry?;
             let id = id.value();
-            let row = LogRow::decode(row.value()).ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
+            let row =
+                StoredLogInfo::decode(row.value()).ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
             contents.rows.insert(LogId(id), row);
         }
         for entry in read.open_table(META)?.iter()? {
             let (key, value) = entry?;
             contents.meta.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
         }
-        *lock_unpoisoned(&self.holes) = DamagedRanges::load(&read)?;
+        *lock_unpoisoned(&self.holes) = DamagedOffsetRanges::load(&read)?;
         self.flushed.store(contents.flushed, Ordering::Release);
         Ok(contents)
     }
@@ -265,9 +266,9 @@ impl LogDatabase {
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
     pub fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
-        let (intact, is_all) = self.up_to_hole(log, within)?;
+        let (intact, is_all) = self.range_before_hole(log, within)?;
         let before = into.len();
-        match catch_damage(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
+        match catch_redb_panic(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
             Ok(is_complete) => Ok(is_complete && is_all),
             Err(DatabaseError::Damaged(_)) => {
                 into.truncate(before);
@@ -278,7 +279,7 @@ impl LogDatabase {
     }
 
     /// The part of these offsets that lies before the first known hole, and whether that is all of them.
-    fn up_to_hole(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
+    fn range_before_hole(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
         match lock_unpoisoned(&self.holes).first_within(log, &within) {
             Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
             Some(hole) => Ok((within.start..hole.start, false)),
@@ -287,7 +288,7 @@ impl LogDatabase {
     }
 
     fn read_intact(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
-        let Some(database) = self.current() else { return Ok(true) };
+        let Some(database) = self.database() else { return Ok(true) };
         self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
     }
 
@@ -296,22 +297,22 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
-        let Some(database) = self.current() else { return Ok(None) };
+    pub fn corrupt_batch(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
+        let Some(database) = self.database() else { return Ok(None) };
         self.snapshot.clear();
         let mut write = database.begin_write()?;
         write.set_quick_repair(true);
         let mut found = None;
         {
             if let Some(offset) = offset {
-                found = rewriting::corrupt(&mut write.open_table(REWRITTEN)?, log, offset)?;
+                found = compacted::corrupt_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
             }
             let mut data = write.open_table(DATA)?;
-            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| LogRow::decode(row.value()));
+            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogInfo::decode(row.value()));
             let end = end.map_or(0, |row| row.end_position);
-            let from = locate(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
+            let from = lookup_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
-            walk_headers(&data, log, from.unwrap_or(end), end, |header, position| {
+            visit_headers(&data, log, from.unwrap_or(end), end, |header, position| {
                 if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
                     found = Some((header.base_offset, position + header.size() as u64 - 1));
                 }
@@ -342,9 +343,9 @@ impl LogDatabase {
         within: Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
-        let (intact, is_all) = self.up_to_hole(log, within.clone())?;
+        let (intact, is_all) = self.range_before_hole(log, within.clone())?;
         let (mut next, mut is_visiting) = (intact.start, false);
-        let scanned = catch_damage(|| {
+        let scanned = catch_redb_panic(|| {
             self.scan_intact(log, intact.clone(), &mut |header| {
                 next = header.next_offset();
                 is_visiting = true;
@@ -369,7 +370,7 @@ impl LogDatabase {
         within: Range<i64>,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
-        let Some(database) = self.current() else { return Ok(ControlFlow::Continue(())) };
+        let Some(database) = self.database() else { return Ok(ControlFlow::Continue(())) };
         self.snapshot.get_or_open(&database)?.scan(log, within, visit)
     }
 
@@ -378,10 +379,10 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
-        match catch_damage(|| self.commit_all(changes, rows)) {
+        match catch_redb_panic(|| self.try_commit(changes, rows)) {
             Err(DatabaseError::Damaged(reason)) => {
                 for (log, row) in before {
                     match row {
@@ -391,13 +392,13 @@ impl LogDatabase {
                 }
                 // The caller knows the logs, even if the table of their names is damaged.
                 self.rebuild(rows, &reason, None)?;
-                catch_damage(|| self.commit_all(changes, rows))
+                catch_redb_panic(|| self.try_commit(changes, rows))
             }
             committed => committed,
         }
     }
 
-    fn commit_all(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
+    fn try_commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();
@@ -406,7 +407,7 @@ impl LogDatabase {
         // After a crash the database then opens in milliseconds, without a full scan.
         write.set_quick_repair(true);
         {
-            let mut writer = FlushWriter {
+            let mut writer = DbFlushWriter {
                 data: write.open_table(DATA)?,
                 index: write.open_table(INDEX)?,
                 rewritten: write.open_table(REWRITTEN)?,
@@ -485,15 +486,15 @@ impl Drop for LogDatabase {
 
 /// Closes a database, if no reader uses it any more. Ignores a panic, which damage can cause.
 fn close(database: Option<Arc<Database>>) {
-    let _ = catch_damage(|| {
+    let _ = catch_redb_panic(|| {
         drop(database);
         Ok(())
     });
 }
 
 /// Calls `act`, and returns a panic as damage: redb can panic over invalid data in the file.
-fn catch_damage<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
-    caught(act).unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
+fn catch_redb_panic<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
+    catch_expected(act).unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
 }
 
 fn io_error(error: io::Error) -> DatabaseError {
@@ -525,7 +526,7 @@ mod tests {
                 tables.open_or_create().expect("made");
                 drop(tables);
                 let again = LogDatabase::open(&path, 1024 * 1024).expect("opened");
-                assert_eq!(again.load().expect("empty").flushed, 0);
+                assert_eq!(again.load_metadata().expect("empty").flushed, 0);
                 drop(again);
                 std::fs::remove_file(&path).expect("removed");
             }

@@ -5,17 +5,17 @@
 //! everything below it.
 //!
 //! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is lost only if its
-//! page is damaged. A kill during a repair hides no loss: the new file has the notes, or the old one is still there.
+//! page is damaged. A kill during a repair hides no loss: the new file has the loss markers, or the old one is still there.
 
 use super::{
-    DatabaseContents, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, catch_damage, io_error,
+    DatabaseError, DatabaseMetadata, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, catch_redb_panic, io_error,
 };
-use crate::checked_file::checksums_path;
-use crate::flush::{FlushChanges, LogChange, LogRow};
-use crate::tail::{LogBounds, collect_within, meta_prefix, visit_headers};
-use crate::{OpNumber, batch_bytes, files, lock_unpoisoned};
+use crate::checksummed_file::checksums_path;
+use crate::flush::{FlushChanges, LogFlushChange, StoredLogInfo};
+use crate::tail::{LogOffsetBounds, collect_up_to, meta_prefix, visit_headers};
+use crate::{WriteSeq, batch_bytes, files, lock_unpoisoned};
 use bytes::Bytes;
-use kafkarium_engine::data_loss::StoreLosses;
+use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use redb::{ReadTransaction, ReadableDatabase, TableDefinition, TableError};
@@ -35,13 +35,13 @@ const DAMAGED_EXTENSION: &str = "redb.damaged";
 pub struct OpenedDatabase {
     pub tables: LogDatabase,
     /// What is in it besides batches.
-    pub contents: DatabaseContents,
+    pub contents: DatabaseMetadata,
     /// Lost values, and lost logs whose names are unknown.
-    pub lost: StoreLosses,
+    pub lost: StoreDataLoss,
 }
 
-/// A part of a log as it is found.
-enum LogPart {
+/// A part of a damaged log: readable batches, or a range of unreadable offsets.
+enum SalvagedPart {
     Intact(Vec<Batch>),
     Hole(Range<i64>),
 }
@@ -51,8 +51,8 @@ enum LogPart {
 /// # Errors
 /// If the file cannot be opened or written, is in use, or is of another format.
 pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
-    let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load() {
-        Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreLosses::default() }),
+    let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load_metadata() {
+        Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreDataLoss::default() }),
         Err(DatabaseError::Damaged(reason)) => tables.repair(&reason),
         Err(error) => Err(error),
     });
@@ -71,8 +71,8 @@ pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
             let everything = Some(format!("the database could not be opened: {reason}"));
             Ok(OpenedDatabase {
                 tables,
-                contents: DatabaseContents::default(),
-                lost: StoreLosses { everything, ..StoreLosses::default() },
+                contents: DatabaseMetadata::default(),
+                lost: StoreDataLoss { everything, ..StoreDataLoss::default() },
             })
         }
         opened => opened,
@@ -91,7 +91,7 @@ impl LogDatabase {
         let (before, mut is_complete) = (into.len(), true);
         let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
             let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
-            is_complete = collect_within(wanted, max_bytes, into);
+            is_complete = collect_up_to(wanted, max_bytes, into);
             is_complete
         })?;
         match hole {
@@ -116,7 +116,7 @@ impl LogDatabase {
         hole.map_or(Ok(outcome), |hole| Err(DatabaseError::Hole(hole)))
     }
 
-    /// Visits a log's batches until `visit` returns false, or up to the first hole, which is noted.
+    /// Visits a log's batches until `visit` returns false, or up to the first hole, which is recorded.
     fn visit_until_hole(
         &self,
         log: LogId,
@@ -126,13 +126,13 @@ impl LogDatabase {
         let mut found: Option<Range<i64>> = None;
         self.visit_parts(log, within, &mut |part| {
             Ok(match (part, &mut found) {
-                (LogPart::Intact(batches), None) => visit(&batches),
-                (LogPart::Intact(_), Some(_)) => false,
-                (LogPart::Hole(hole), None) => {
+                (SalvagedPart::Intact(batches), None) => visit(&batches),
+                (SalvagedPart::Intact(_), Some(_)) => false,
+                (SalvagedPart::Hole(hole), None) => {
                     found = Some(hole);
                     true
                 }
-                (LogPart::Hole(hole), Some(found)) => {
+                (SalvagedPart::Hole(hole), Some(found)) => {
                     found.end = hole.end;
                     true
                 }
@@ -149,25 +149,25 @@ impl LogDatabase {
         &self,
         log: LogId,
         within: Range<i64>,
-        visit: &mut dyn FnMut(LogPart) -> Result<bool>,
+        visit: &mut dyn FnMut(SalvagedPart) -> Result<bool>,
     ) -> Result<()> {
         let mut at = within.start;
         while at < within.end {
             let next = self.next_batch_start(log, at, within.end)?;
             let mut batches = Vec::new();
-            let hole = match catch_damage(|| self.read_intact(log, at..next, usize::MAX, &mut batches)) {
+            let hole = match catch_redb_panic(|| self.read_intact(log, at..next, usize::MAX, &mut batches)) {
                 Ok(_) => next..next,
                 Err(DatabaseError::Damaged(_)) => {
-                    let from = self.read_one_by_one(log, at..next, &mut batches)?;
+                    let from = self.read_until_damage(log, at..next, &mut batches)?;
                     from..self.damaged_batch_end(log, from..next)
                 }
                 Err(error) => return Err(error),
             };
             at = hole.end;
-            if !batches.is_empty() && !visit(LogPart::Intact(batches))? {
+            if !batches.is_empty() && !visit(SalvagedPart::Intact(batches))? {
                 return Ok(());
             }
-            if !hole.is_empty() && !visit(LogPart::Hole(hole))? {
+            if !hole.is_empty() && !visit(SalvagedPart::Hole(hole))? {
                 return Ok(());
             }
         }
@@ -177,7 +177,7 @@ impl LogDatabase {
     /// Where a damaged batch ends: by its header, if that can be read, or else with the range.
     fn damaged_batch_end(&self, log: LogId, within: Range<i64>) -> i64 {
         let mut end = within.end;
-        let scanned = catch_damage(|| {
+        let scanned = catch_redb_panic(|| {
             self.scan_intact(log, within.clone(), &mut |header| {
                 end = header.next_offset();
                 ControlFlow::Break(())
@@ -187,12 +187,12 @@ impl LogDatabase {
     }
 
     /// Reads batch by batch until one cannot be read. Returns where that one would begin.
-    fn read_one_by_one(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
+    fn read_until_damage(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
         batches.clear();
         let mut at = within.start;
         loop {
             let mut one = Vec::new();
-            match catch_damage(|| self.read_intact(log, at..within.end, 1, &mut one)) {
+            match catch_redb_panic(|| self.read_intact(log, at..within.end, 1, &mut one)) {
                 Ok(_) if one.is_empty() => return Ok(within.end),
                 Ok(_) => at = one[0].header.next_offset(),
                 Err(DatabaseError::Damaged(_)) => return Ok(at),
@@ -204,7 +204,7 @@ impl LogDatabase {
 
     /// The next offset at which a batch is known to begin, or `end`.
     fn next_batch_start(&self, log: LogId, after: i64, end: i64) -> Result<i64> {
-        let Some(database) = self.current() else { return Ok(end) };
+        let Some(database) = self.database() else { return Ok(end) };
         let read = database.begin_read()?;
         let of_stream = first_key(&read, INDEX, log, after + 1..end)?;
         let of_runs = first_key(&read, REWRITTEN, log, after + 1..end)?;
@@ -220,7 +220,7 @@ impl LogDatabase {
         let flushed = contents.flushed;
         self.flushed.store(flushed, Ordering::Release);
         self.rebuild(&mut contents.rows, reason, lost.everything.clone())?;
-        let repaired = self.load()?;
+        let repaired = self.load_metadata()?;
         if repaired.meta.len() < contents.meta.len() {
             lost.values.get_or_insert_with(|| reason.to_owned());
         }
@@ -228,12 +228,13 @@ impl LogDatabase {
     }
 
     /// Everything but the batches, as far as it can be read, and what is missing.
-    fn salvage_contents(&self, reason: &str) -> Result<(DatabaseContents, StoreLosses)> {
-        let (mut contents, mut lost) = (DatabaseContents::default(), StoreLosses::default());
-        let Some(database) = self.current() else { return Ok((contents, lost)) };
-        let read = catch_damage(|| Ok(database.begin_read()?))?;
-        let flushed =
-            catch_damage(|| Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value())));
+    fn salvage_contents(&self, reason: &str) -> Result<(DatabaseMetadata, StoreDataLoss)> {
+        let (mut contents, mut lost) = (DatabaseMetadata::default(), StoreDataLoss::default());
+        let Some(database) = self.database() else { return Ok((contents, lost)) };
+        let read = catch_redb_panic(|| Ok(database.begin_read()?))?;
+        let flushed = catch_redb_panic(|| {
+            Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value()))
+        });
         match flushed {
             Ok(flushed) => contents.flushed = flushed.unwrap_or(0),
             Err(_) => lost.everything = Some(reason.to_owned()),
@@ -252,7 +253,7 @@ impl LogDatabase {
     /// `logs_lost` is the reason why logs may be missing in `rows`.
     pub(super) fn rebuild(
         &self,
-        rows: &mut BTreeMap<LogId, LogRow>,
+        rows: &mut BTreeMap<LogId, StoredLogInfo>,
         reason: &str,
         logs_lost: Option<String>,
     ) -> Result<()> {
@@ -272,12 +273,12 @@ impl LogDatabase {
                 meta.insert(key, Some(value));
             }
         }
-        new.commit_all(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
+        new.try_commit(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
         for (log, row) in rows.iter() {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
         let holes = lock_unpoisoned(&new.holes).clone();
-        let database = new.current();
+        let database = new.database();
         self.install(&temp_path)?;
         let old = std::mem::replace(&mut *self.database.write().unwrap_or_else(PoisonError::into_inner), database);
         self.snapshot.clear();
@@ -290,35 +291,35 @@ impl LogDatabase {
     fn copy_log(
         &self,
         log: LogId,
-        row: &LogRow,
+        row: &StoredLogInfo,
         new: &LogDatabase,
-        new_rows: &mut BTreeMap<LogId, LogRow>,
-        last_op: OpNumber,
+        new_rows: &mut BTreeMap<LogId, StoredLogInfo>,
+        last_op: WriteSeq,
     ) -> Result<()> {
-        let extent = LogBounds { start: row.extent.start, end: row.extent.start };
-        let mut waiting = LogChange::new(Some((row.partition, row.topic.clone())), extent);
+        let bounds = LogOffsetBounds { start: row.bounds.start, end: row.bounds.start };
+        let mut waiting = LogFlushChange::new(Some((row.partition, row.topic.clone())), bounds);
         let mut bytes = 0;
-        let mut write = |change: LogChange| {
+        let mut write = |change: LogFlushChange| {
             let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
-            new.commit_all(&changes, new_rows)
+            new.try_commit(&changes, new_rows)
         };
-        self.visit_parts(log, row.extent.start..row.extent.end, &mut |part| {
+        self.visit_parts(log, row.bounds.start..row.bounds.end, &mut |part| {
             match part {
-                LogPart::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
-                LogPart::Intact(batches) => {
+                SalvagedPart::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
+                SalvagedPart::Intact(batches) => {
                     bytes += batches.iter().map(batch_bytes).sum::<u64>();
-                    waiting.extent.end = batches.last().map_or(waiting.extent.end, |last| last.header.next_offset());
+                    waiting.bounds.end = batches.last().map_or(waiting.bounds.end, |last| last.header.next_offset());
                     waiting.appends.extend(batches);
                 }
             }
             if bytes >= CHUNK_BYTES {
                 bytes = 0;
-                let next = LogChange::new(None, waiting.extent);
+                let next = LogFlushChange::new(None, waiting.bounds);
                 write(std::mem::replace(&mut waiting, next))?;
             }
             Ok(true)
         })?;
-        waiting.extent.end = row.extent.end;
+        waiting.bounds.end = row.bounds.end;
         write(waiting)
     }
 }
@@ -333,7 +334,7 @@ fn first_key<V: redb::Value + 'static>(
     let mut step = 1;
     let mut from = within.start;
     while from < within.end {
-        let found = catch_damage(|| match read.open_table(table) {
+        let found = catch_redb_panic(|| match read.open_table(table) {
             Ok(table) => {
                 let first = table.range((log.0, from)..(log.0, within.end))?.next().transpose()?;
                 Ok(first.map(|(key, _)| key.value().1))
@@ -351,11 +352,11 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogRow>) -> bool {
+fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogInfo>) -> bool {
     let at = |from: u64| {
-        catch_damage(|| {
+        catch_redb_panic(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
-            Ok(found.map(|(id, row)| (id.value(), LogRow::decode(row.value()))))
+            Ok(found.map(|(id, row)| (id.value(), StoredLogInfo::decode(row.value()))))
         })
     };
     let (mut is_all, mut from) = (true, 0);
@@ -391,7 +392,7 @@ fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogRow>) -> b
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
 fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
     let mut take = |from: &str, to: &str| {
-        catch_damage(|| {
+        catch_redb_panic(|| {
             for entry in read.open_table(META)?.range(from..to)? {
                 let (key, value) = entry?;
                 into.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));

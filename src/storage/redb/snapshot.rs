@@ -4,43 +4,43 @@
 //! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because its pages could not
 //! be reused.
 
-use super::rewriting::{self, RunCursor};
+use super::compacted::{self, CompactedRunCursor};
 use super::stream::{read_stream, scan_stream};
-use super::{DATA, INDEX, LOGS, ReadSnapshot, Result};
-use crate::flush::LogRow;
+use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
+use crate::flush::StoredLogInfo;
 use crate::lock_unpoisoned;
-use crate::tail::{collect_within, visit_headers};
+use crate::tail::{collect_up_to, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
 use redb::{Database, ReadableDatabase};
 use std::ops::{ControlFlow, Range};
 use std::sync::{Arc, Mutex};
 
-impl ReadSnapshot {
-    fn open(database: &Database) -> Result<ReadSnapshot> {
+impl DbReadSnapshot {
+    fn open(database: &Database) -> Result<DbReadSnapshot> {
         let read = database.begin_read()?;
-        Ok(ReadSnapshot {
+        Ok(DbReadSnapshot {
             data: read.open_table(DATA)?,
             index: read.open_table(INDEX)?,
             logs: read.open_table(LOGS)?,
-            rewritten: rewriting::open_run_table(&read)?,
+            rewritten: compacted::open_run_table(&read)?,
         })
     }
 
     /// Where a log's stream ends.
     pub(super) fn end_position(&self, log: LogId) -> Result<u64> {
-        let row = self.logs.get(log.0)?.and_then(|row| LogRow::decode(row.value()));
+        let row = self.logs.get(log.0)?.and_then(|row| StoredLogInfo::decode(row.value()));
         Ok(row.map_or(0, |row| row.end_position))
     }
 
-    /// [`Tables::read`](super::Tables::read) where nothing is damaged.
+    /// [`LogDatabase::read`](super::LogDatabase::read) where nothing is damaged.
     pub(super) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
+            let mut runs = CompactedRunCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 let complete = read_stream(self, log, from..run.first, max_bytes, into)?
-                    && collect_within(run.batches.iter(), max_bytes, into);
+                    && collect_up_to(run.batches.iter(), max_bytes, into);
                 if !complete {
                     return Ok(false);
                 }
@@ -50,7 +50,7 @@ impl ReadSnapshot {
         read_stream(self, log, from..within.end, max_bytes, into)
     }
 
-    /// [`Tables::scan`](super::Tables::scan) where nothing is damaged.
+    /// [`LogDatabase::scan`](super::LogDatabase::scan) where nothing is damaged.
     pub(super) fn scan(
         &self,
         log: LogId,
@@ -59,7 +59,7 @@ impl ReadSnapshot {
     ) -> Result<ControlFlow<()>> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
+            let mut runs = CompactedRunCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 if scan_stream(self, log, from..run.first, visit)?.is_break()
                     || visit_headers(run.batches.iter(), visit).is_break()
@@ -75,22 +75,22 @@ impl ReadSnapshot {
 
 /// The last snapshot that a reader has opened.
 #[derive(Default)]
-pub(super) struct SnapshotCache(Mutex<Option<Arc<ReadSnapshot>>>);
+pub(super) struct DbSnapshotCache(Mutex<Option<Arc<DbReadSnapshot>>>);
 
-impl std::fmt::Debug for SnapshotCache {
+impl std::fmt::Debug for DbSnapshotCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Last").finish_non_exhaustive()
     }
 }
 
-impl SnapshotCache {
+impl DbSnapshotCache {
     /// The tables as they are now.
-    pub(super) fn get_or_open(&self, database: &Database) -> Result<Arc<ReadSnapshot>> {
+    pub(super) fn get_or_open(&self, database: &Database) -> Result<Arc<DbReadSnapshot>> {
         // Under the lock: a snapshot from before a flush would else be kept after `forget`.
         let mut last = lock_unpoisoned(&self.0);
         match &*last {
             Some(snapshot) => Ok(Arc::clone(snapshot)),
-            None => Ok(Arc::clone(last.insert(Arc::new(ReadSnapshot::open(database)?)))),
+            None => Ok(Arc::clone(last.insert(Arc::new(DbReadSnapshot::open(database)?)))),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads a log's stream of bytes: from the index to a value, from there batch by batch.
 
-use super::{DatabaseError, ReadSnapshot, Result, VALUE_SIZE};
+use super::{DatabaseError, DbReadSnapshot, Result, VALUE_SIZE};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
@@ -8,11 +8,11 @@ use redb::ReadableTable;
 use std::ops::{ControlFlow, Range};
 
 /// A read allocates at most so much ahead; more only as it is filled.
-const LARGEST_READ: usize = 8 * 1024 * 1024;
+const MAX_READ_BYTES: usize = 8 * 1024 * 1024;
 
-/// [`ReadSnapshot::scan`] for the stream alone.
+/// [`DbReadSnapshot::scan`] for the stream alone.
 pub(super) fn scan_stream(
-    tables: &ReadSnapshot,
+    tables: &DbReadSnapshot,
     log: LogId,
     within: Range<i64>,
     visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
@@ -20,12 +20,12 @@ pub(super) fn scan_stream(
     if within.is_empty() {
         return Ok(ControlFlow::Continue(()));
     }
-    let Some(position) = locate(&tables.index, log, within.start)? else {
+    let Some(position) = lookup_position(&tables.index, log, within.start)? else {
         return Ok(ControlFlow::Continue(()));
     };
     let end = tables.end_position(log)?;
     let mut broke = ControlFlow::Continue(());
-    walk_headers(&tables.data, log, position, end, |header, _| {
+    visit_headers(&tables.data, log, position, end, |header, _| {
         if header.last_offset() < within.start {
             return ControlFlow::Continue(());
         }
@@ -38,9 +38,9 @@ pub(super) fn scan_stream(
     Ok(broke)
 }
 
-/// [`ReadSnapshot::read`] for the stream alone.
+/// [`DbReadSnapshot::read`] for the stream alone.
 pub(super) fn read_stream(
-    tables: &ReadSnapshot,
+    tables: &DbReadSnapshot,
     log: LogId,
     within: Range<i64>,
     max_bytes: usize,
@@ -49,15 +49,15 @@ pub(super) fn read_stream(
     if within.is_empty() {
         return Ok(true);
     }
-    let Some(position) = locate(&tables.index, log, within.start)? else { return Ok(true) };
+    let Some(position) = lookup_position(&tables.index, log, within.start)? else { return Ok(true) };
     let key = floor_key(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
 
     let available = usize::try_from(tables.end_position(log)? - position).unwrap_or(usize::MAX);
-    let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(LARGEST_READ) + 2 * VALUE_SIZE));
+    let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(MAX_READ_BYTES) + 2 * VALUE_SIZE));
     let mut skip = usize::try_from(position - key).expect("an offset within a value");
     let taken = into.iter().map(Batch::size).sum();
     let is_first = into.is_empty();
-    let mut collector = BatchCollector {
+    let mut finder = BatchBoundaryFinder {
         from: within.start,
         cold_end: within.end,
         max_bytes,
@@ -72,15 +72,15 @@ pub(super) fn read_stream(
         let value = value.value();
         buffer.put_slice(value.get(skip..).ok_or_else(|| missing_byte_error(log, position))?);
         skip = 0;
-        if collector.collect(&buffer)?.is_break() {
+        if finder.advance(&buffer)?.is_break() {
             break;
         }
     }
     let bytes = buffer.freeze();
-    for at in collector.bounds {
+    for at in finder.bounds {
         into.push(parse_checked_batch(log, &bytes, at)?);
     }
-    Ok(!collector.is_full)
+    Ok(!finder.is_full)
 }
 
 /// The batch at a place, with its CRC checked.
@@ -89,8 +89,8 @@ pub(super) fn parse_checked_batch(log: LogId, bytes: &Bytes, at: usize) -> Resul
     if batch.crc_is_valid() { Ok(batch) } else { Err(crc_error(log, batch.header.base_offset)) }
 }
 
-/// Finds the batches wanted in a growing buffer.
-struct BatchCollector {
+/// Finds where the requested batches begin and end in a growing buffer.
+struct BatchBoundaryFinder {
     from: i64,
     cold_end: i64,
     max_bytes: usize,
@@ -104,8 +104,8 @@ struct BatchCollector {
     bounds: Vec<usize>,
 }
 
-impl BatchCollector {
-    fn collect(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
+impl BatchBoundaryFinder {
+    fn advance(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
         while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
             let header = parse_checked_header(header)?;
             let size = header.size();
@@ -131,7 +131,11 @@ impl BatchCollector {
 }
 
 /// The position of the batch where a search for `offset` has to start.
-pub(super) fn locate(index: &impl ReadableTable<(u64, i64), u64>, log: LogId, offset: i64) -> Result<Option<u64>> {
+pub(super) fn lookup_position(
+    index: &impl ReadableTable<(u64, i64), u64>,
+    log: LogId,
+    offset: i64,
+) -> Result<Option<u64>> {
     if let Some(entry) = index.range((log.0, i64::MIN)..=(log.0, offset))?.next_back() {
         return Ok(Some(entry?.1.value()));
     }
@@ -160,7 +164,7 @@ pub(super) fn floor_key(
 }
 
 /// Visits the headers of a log from a position on, jumping over the bodies.
-pub(super) fn walk_headers(
+pub(super) fn visit_headers(
     data: &impl ReadableTable<(u64, u64), &'static [u8]>,
     log: LogId,
     mut position: u64,

@@ -1,30 +1,35 @@
 //! Writes the changes of a flush to one log in the database.
 
-use super::stream::{floor_key, floor_value, locate, missing_byte_error, walk_headers};
+use super::stream::{floor_key, floor_value, lookup_position, missing_byte_error, visit_headers};
 use super::{DatabaseError, Result, VALUE_SIZE};
-use crate::flush::{LogChange, LogRow};
-use crate::tail::LogBounds;
+use crate::flush::{LogFlushChange, StoredLogInfo};
+use crate::tail::LogOffsetBounds;
 use kafkarium_protocol::batch::{Batch, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
 use redb::{ReadableTable, Table};
 use std::ops::ControlFlow;
 
 /// The tables of a flush.
-pub(super) struct FlushWriter<'t> {
+pub(super) struct DbFlushWriter<'t> {
     pub(super) data: Table<'t, (u64, u64), &'static [u8]>,
     pub(super) index: Table<'t, (u64, i64), u64>,
     pub(super) rewritten: Table<'t, (u64, i64), &'static [u8]>,
     pub(super) logs: Table<'t, u64, &'static [u8]>,
 }
 
-impl FlushWriter<'_> {
-    pub(super) fn apply(&mut self, log: LogId, change: &LogChange, row: Option<LogRow>) -> Result<LogRow> {
+impl DbFlushWriter<'_> {
+    pub(super) fn apply(
+        &mut self,
+        log: LogId,
+        change: &LogFlushChange,
+        row: Option<StoredLogInfo>,
+    ) -> Result<StoredLogInfo> {
         let mut row = match (row, &change.created) {
             (Some(row), _) => row,
-            (None, Some((partition, topic))) => LogRow {
+            (None, Some((partition, topic))) => StoredLogInfo {
                 partition: *partition,
                 topic: topic.clone(),
-                extent: LogBounds { start: 0, end: 0 },
+                bounds: LogOffsetBounds { start: 0, end: 0 },
                 end_position: 0,
             },
             (None, None) => return Err(DatabaseError::Damaged(format!("log {} was never made", log.0))),
@@ -39,9 +44,9 @@ impl FlushWriter<'_> {
         }
         self.append(log, &change.appends, &mut row)?;
         if change.trimmed {
-            self.trim(log, change.extent)?;
+            self.trim(log, change.bounds)?;
         }
-        row.extent = change.extent;
+        row.bounds = change.bounds;
         Ok(row)
     }
 
@@ -53,11 +58,11 @@ impl FlushWriter<'_> {
     }
 
     /// Removes the batches that hold an offset at or above `end_offset`.
-    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut LogRow) -> Result<()> {
-        self.cut_rewritten(log, end_offset)?;
-        let Some(from) = locate(&self.index, log, end_offset)? else { return Ok(()) };
+    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut StoredLogInfo) -> Result<()> {
+        self.truncate_runs(log, end_offset)?;
+        let Some(from) = lookup_position(&self.index, log, end_offset)? else { return Ok(()) };
         let mut at = None;
-        walk_headers(&self.data, log, from, row.end_position, |header, position| {
+        visit_headers(&self.data, log, from, row.end_position, |header, position| {
             if header.last_offset() < end_offset {
                 return ControlFlow::Continue(());
             }
@@ -82,7 +87,7 @@ impl FlushWriter<'_> {
     }
 
     /// Writes batches as values that are full but for the last.
-    fn append(&mut self, log: LogId, batches: &[Batch], row: &mut LogRow) -> Result<()> {
+    fn append(&mut self, log: LogId, batches: &[Batch], row: &mut StoredLogInfo) -> Result<()> {
         let mut left: usize = batches.iter().map(Batch::size).sum();
         let mut position = row.end_position;
         let mut indexed_before = position;
@@ -96,7 +101,7 @@ impl FlushWriter<'_> {
             }
             position += batch.size() as u64;
         }
-        let mut pieces = BatchBytes { batches, batch: 0, at: 0 };
+        let mut pieces = BatchBytesReader { batches, batch: 0, at: 0 };
         let mut gathered = Vec::with_capacity(left.min(VALUE_SIZE));
         while left > 0 {
             let size = left.min(VALUE_SIZE);
@@ -108,12 +113,12 @@ impl FlushWriter<'_> {
     }
 
     /// Removes the values wholly before the first batch that is still needed.
-    fn trim(&mut self, log: LogId, extent: LogBounds) -> Result<()> {
-        if extent.start == extent.end {
+    fn trim(&mut self, log: LogId, bounds: LogOffsetBounds) -> Result<()> {
+        if bounds.start == bounds.end {
             return self.clear(log);
         }
-        self.trim_rewritten(log, extent.start)?;
-        let floor_entry = self.index.range((log.0, i64::MIN)..=(log.0, extent.start))?.next_back().transpose()?;
+        self.trim_runs(log, bounds.start)?;
+        let floor_entry = self.index.range((log.0, i64::MIN)..=(log.0, bounds.start))?.next_back().transpose()?;
         let Some((offset, position)) = floor_entry.map(|(key, position)| (key.value().1, position.value())) else {
             return Ok(());
         };
@@ -126,13 +131,13 @@ impl FlushWriter<'_> {
 }
 
 /// The bytes of batches, head and body in turn.
-struct BatchBytes<'a> {
+struct BatchBytesReader<'a> {
     batches: &'a [Batch],
     batch: usize,
     at: usize,
 }
 
-impl<'a> BatchBytes<'a> {
+impl<'a> BatchBytesReader<'a> {
     /// The next `size` bytes: as they lie in a batch, if it has them all in one piece, or gathered.
     fn next_bytes<'g>(&mut self, size: usize, gathered: &'g mut Vec<u8>) -> &'g [u8]
     where

@@ -1,6 +1,6 @@
 //! Headlines about records that a disk has lost: for good, or until they are fetched again.
 
-use super::sentence::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
+use super::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting};
 use crate::numbers::format_offset;
 use kafkarium_observer::view::{ClusterView, DiskLoss};
 
@@ -13,13 +13,13 @@ fn format_offsets(loss: &DiskLoss) -> String {
 }
 
 /// No replica has them.
-pub(super) fn permanent_loss(view: &ClusterView) -> Option<Headline> {
+pub(super) fn permanent_loss(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| loss.is_permanent)?;
     let (broker, name, offsets) = (loss.broker, &loss.name, format_offsets(loss));
     let (lacks, chip) = if loss.is_certain { ("lacks", "RECORDS LOST") } else { ("may lack", "DISK DAMAGED") };
     Some(headline(
         chip,
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![bad(format!("{name} {lacks} records")), plain(format!(": the disk of {broker}."))],
             vec![bad(format!("{name} {lacks} {offsets}")), plain(format!(": the disk of {broker} is damaged."))],
@@ -32,13 +32,13 @@ pub(super) fn permanent_loss(view: &ClusterView) -> Option<Headline> {
 }
 
 /// A replica has them.
-pub(super) fn repairable_loss(view: &ClusterView) -> Option<Headline> {
+pub(super) fn repairable_loss(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| !loss.is_permanent)?;
     let (broker, name) = (strong(loss.broker.to_string()), &loss.name);
     let fetches = |text: String| vec![broker.clone(), waiting(" fetches again"), plain(text)];
     Some(headline(
         "DISK DAMAGED",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             fetches(format!(" what it lost of {name}.")),
             fetches(format!(" what its disk has lost of {name}.")),

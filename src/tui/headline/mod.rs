@@ -1,4 +1,4 @@
-//! The headline: one sentence with the most important state and its reason, computed from facts by a pure function.
+//! The headline: one sentence with the most important state and its reason, computed from the view by a pure function.
 //!
 //! Invariants: each headline has three versions, written by hand, of at most 55, 95 and 135 columns with names of usual length, and the longest that
 //! fits is shown. It has the subject first, one cause and one effect, in the present tense. The most severe state wins.
@@ -11,51 +11,53 @@ pub mod sentence;
 #[cfg(test)]
 mod tests;
 
-use super::numbers::{format_bytes, format_count, format_offset, format_span, plural};
+use super::numbers::{format_bytes, format_count, format_duration, format_offset, pluralize};
 use super::screens::Screen;
 use super::screens::cluster::headline as cluster;
 use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerId, BrokerState, CatchUp, ClusterView, ExplainSubject, OutageSummary, PartitionSeverity,
-    WorstPartition,
+    BrokerCard, BrokerCatchUp, BrokerId, BrokerState, ClusterView, ExplainSubject, OutageSummary, PartitionSeverity,
+    UnhealthyPartition,
 };
-use sentence::{Headline, HeadlineLevel, Sentence, Tone, bad, headline, keys, plain, strong, waiting};
+use sentence::{
+    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, bad, headline, keys, plain, strong, waiting,
+};
 
 /// How long the failure of a broker counts as recent, and is shown as a failover.
 const RECENT_MS: u64 = 30_000;
 
 /// The headline of the cluster.
-pub fn cluster_headline(view: &ClusterView) -> Headline {
+pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
     let mut selected = select_headline(view);
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
-        selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != Tone::Keys));
+        selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != TextEmphasis::Keys));
     }
     selected
 }
 
-fn select_headline(view: &ClusterView) -> Headline {
+fn select_headline(view: &ClusterView) -> StatusHeadline {
     let with_subject =
-        |candidate: Option<Headline>, about: ExplainSubject| candidate.map(|candidate| candidate.about(about));
+        |candidate: Option<StatusHeadline>, about: ExplainSubject| candidate.map(|candidate| candidate.subject(about));
     let of_quorum = |candidate| with_subject(candidate, ExplainSubject::Quorum);
-    attached::no_response(view)
+    attached::cluster_unreachable(view)
         .or_else(|| all_brokers_down(view))
-        .or_else(|| rule_broken(view))
+        .or_else(|| invariant_violated(view))
         .or_else(|| records_lost(view))
         .or_else(|| disk::permanent_loss(view))
         .or_else(|| with_subject(wire::paused(view), ExplainSubject::Clock))
         .or_else(|| groups::for_selected_group(view))
-        .or_else(|| of_quorum(quorum::quorum_problem(view)))
-        .or_else(|| of_quorum(quorum::new_controller(view)))
+        .or_else(|| of_quorum(quorum::problem_headline(view)))
+        .or_else(|| of_quorum(quorum::new_controller_headline(view)))
         .or_else(|| quorum::no_spare_voter(view))
-        .or_else(|| attached::down_since_attach(view))
+        .or_else(|| attached::broker_down_since_attach(view))
         .or_else(|| broker_down(view))
-        .or_else(|| with_subject(no_leader(view), worst_partition(view, PartitionSeverity::NoLeader)))
-        .or_else(|| with_subject(catching_up(view), worst_partition(view, PartitionSeverity::MissingCopy)))
+        .or_else(|| with_subject(leaderless_partitions(view), worst_partition(view, PartitionSeverity::NoLeader)))
+        .or_else(|| with_subject(replicas_catching_up(view), worst_partition(view, PartitionSeverity::MissingCopy)))
         .or_else(|| with_subject(stalled(view), worst_partition(view, PartitionSeverity::Stalled)))
-        .or_else(|| groups::stuck_group(view))
+        .or_else(|| groups::find_stuck_headline(view))
         .or_else(|| disk::repairable_loss(view))
         .or_else(|| reassigning(view))
         .or_else(|| with_subject(under_replicated(view), worst_partition(view, PartitionSeverity::MissingCopy)))
@@ -80,17 +82,17 @@ fn recovery_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
     }
 }
 
-fn all_brokers_down(view: &ClusterView) -> Option<Headline> {
+fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
     let brokers = view.brokers.len() as u64;
     if brokers > 0 && view.brokers.iter().any(|card| card.state.is_responsive()) {
         return None;
     }
     if let Some(starting) = view.brokers.iter().find(|card| card.state == BrokerState::Starting) {
-        let since = format_span(view.at_ms.saturating_sub(starting.since_ms));
-        let subject = plural(brokers, "broker");
+        let since = format_duration(view.at_ms.saturating_sub(starting.since_ms));
+        let subject = pluralize(brokers, "broker");
         return Some(headline(
             "STARTING",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![strong(format!("{subject} starting for {since}."))],
                 vec![
@@ -105,7 +107,7 @@ fn all_brokers_down(view: &ClusterView) -> Option<Headline> {
                 ],
             ],
         )
-        .about(ExplainSubject::Broker(starting.id)));
+        .subject(ExplainSubject::Broker(starting.id)));
     }
     let frozen = view.brokers.iter().filter(|card| card.state == BrokerState::Suspended).count();
     let key = match frozen {
@@ -119,7 +121,7 @@ fn all_brokers_down(view: &ClusterView) -> Option<Headline> {
     Some(
         headline(
             "NO BROKER",
-            HeadlineLevel::Bad,
+            HeadlineSeverity::Bad,
             [
                 vec![bad("No broker answers."), keys(format!(" {key} it."))],
                 vec![
@@ -134,18 +136,18 @@ fn all_brokers_down(view: &ClusterView) -> Option<Headline> {
                 ],
             ],
         )
-        .about(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
+        .subject(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
     )
 }
 
 /// Worse than lost records: the cluster has broken one of its guarantees.
-fn rule_broken(view: &ClusterView) -> Option<Headline> {
+fn invariant_violated(view: &ClusterView) -> Option<StatusHeadline> {
     let broken = view.verdict.broken.as_ref()?;
-    let ago = format_span(view.at_ms.saturating_sub(broken.at_ms));
+    let ago = format_duration(view.at_ms.saturating_sub(broken.at_ms));
     let rule = || bad(format!("{} does not hold", broken.rule));
     Some(headline(
         "RULE BROKEN",
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![rule(), plain(".")],
             vec![rule(), plain(format!(" since {ago} ago."))],
@@ -154,9 +156,9 @@ fn rule_broken(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn records_lost(view: &ClusterView) -> Option<Headline> {
+fn records_lost(view: &ClusterView) -> Option<StatusHeadline> {
     let lost = view.health.lost.as_ref()?;
-    let records = plural(lost.count, "acknowledged record");
+    let records = pluralize(lost.count, "acknowledged record");
     let were = if lost.count == 1 { "is" } else { "are" };
     let offsets = if lost.first_offset == lost.last_offset {
         format!("offset {}", format_offset(lost.first_offset))
@@ -165,7 +167,7 @@ fn records_lost(view: &ClusterView) -> Option<Headline> {
     };
     Some(headline(
         "RECORDS LOST",
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![bad(format!("{records} lost")), plain(format!(" in {}.", lost.name))],
             vec![bad(format!("{records} {were} lost")), plain(format!(" in {}: {}.", lost.name, lost.rule))],
@@ -174,7 +176,7 @@ fn records_lost(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn down_phrases(state: &BrokerState) -> (&'static str, &'static str) {
+fn outage_phrases(state: &BrokerState) -> (&'static str, &'static str) {
     match state {
         BrokerState::Suspended => ("was suspended", "has been suspended for"),
         BrokerState::Stopped | BrokerState::Stopping => ("was stopped", "has been stopped for"),
@@ -185,27 +187,27 @@ fn down_phrases(state: &BrokerState) -> (&'static str, &'static str) {
     }
 }
 
-fn broker_down(view: &ClusterView) -> Option<Headline> {
-    let death = view.health.last_outage.as_ref().filter(|death| death.back_at_ms.is_none())?;
-    let ago_ms = view.at_ms.saturating_sub(death.at_ms);
-    let waiting = view.totals.no_leader > 0 && death.elected == 0;
-    let selected = match death.fence_at_ms {
-        Some(fence_at) if fence_at > view.at_ms && waiting => before_fencing(view, death, fence_at),
-        _ if ago_ms < RECENT_MS && (death.elected > 0 || view.totals.no_leader > 0) => failover(view, death),
-        _ => still_down(view, death),
+fn broker_down(view: &ClusterView) -> Option<StatusHeadline> {
+    let outage = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
+    let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
+    let waiting = view.totals.no_leader > 0 && outage.elected == 0;
+    let selected = match outage.fence_at_ms {
+        Some(fence_at) if fence_at > view.at_ms && waiting => awaiting_fencing(view, outage, fence_at),
+        _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover(view, outage),
+        _ => broker_still_down(view, outage),
     };
-    Some(selected.about(ExplainSubject::Broker(death.broker)))
+    Some(selected.subject(ExplainSubject::Broker(outage.broker)))
 }
 
-fn before_fencing(view: &ClusterView, death: &OutageSummary, fence_at: u64) -> Headline {
-    let silent = format_span(view.at_ms.saturating_sub(death.at_ms));
-    let in_ms = format_span(fence_at - view.at_ms);
-    let leaderless = plural(u64::from(view.totals.no_leader), "partition");
+fn awaiting_fencing(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
+    let silent = format_duration(view.at_ms.saturating_sub(outage.at_ms));
+    let in_ms = format_duration(fence_at - view.at_ms);
+    let leaderless = pluralize(u64::from(view.totals.no_leader), "partition");
     let have = if view.totals.no_leader == 1 { "has" } else { "have" };
-    let broker = death.broker;
+    let broker = outage.broker;
     headline(
         format!("BROKER {broker} DOWN"),
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![bad(format!("No heartbeat for {silent}. ")), strong(format!("{leaderless} wait."))],
             vec![
@@ -222,33 +224,33 @@ fn before_fencing(view: &ClusterView, death: &OutageSummary, fence_at: u64) -> H
     )
 }
 
-fn failover(view: &ClusterView, death: &OutageSummary) -> Headline {
-    let ago = format_span(view.at_ms.saturating_sub(death.at_ms));
-    let (died, _) = down_phrases(&death.state);
-    let subject = format!("Broker {} {died} {ago} ago. ", death.broker);
-    let elected = plural(u64::from(death.elected), "partition");
-    let took = format_span(death.took_ms);
+fn failover(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
+    let ago = format_duration(view.at_ms.saturating_sub(outage.at_ms));
+    let (died, _) = outage_phrases(&outage.state);
+    let subject = format!("Broker {} {died} {ago} ago. ", outage.broker);
+    let elected = pluralize(u64::from(outage.elected), "partition");
+    let took = format_duration(outage.took_ms);
     let worst = |severity| view.health.worst.iter().find(|worst| worst.severity == severity);
     let offline = worst(PartitionSeverity::NoLeader);
     let stalled = worst(PartitionSeverity::Stalled);
     let mut short = vec![strong(subject.clone())];
-    let new_leaders = plural(u64::from(death.elected), "new leader");
-    short.push(match (death.elected, view.totals.no_leader) {
+    let new_leaders = pluralize(u64::from(outage.elected), "new leader");
+    short.push(match (outage.elected, view.totals.no_leader) {
         (_, 0) => plain(format!("{new_leaders}.")),
         (0, leaderless) => bad(format!("{leaderless} without a leader.")),
         (_, leaderless) => plain(format!("{new_leaders}, {leaderless} gone.")),
     });
     let mut medium = vec![strong(subject.clone())];
     let mut long = medium.clone();
-    if death.elected > 0 {
-        let have = if death.elected == 1 { "has a new leader" } else { "have new leaders" };
+    if outage.elected > 0 {
+        let have = if outage.elected == 1 { "has a new leader" } else { "have new leaders" };
         let end = if offline.is_some() { ", " } else { "." };
         medium.push(plain(format!("{elected} {have}{end}")));
-        let verb = if death.elected == 1 { "got a new leader" } else { "got new leaders" };
+        let verb = if outage.elected == 1 { "got a new leader" } else { "got new leaders" };
         long.push(plain(format!("{elected} {verb} in {took}. ")));
     }
-    let cells = |sentence: &Sentence| sentence.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>();
-    let is_lossless = death.elected > 0 && death.is_clean && view.totals.no_leader == 0;
+    let cells = |sentence: &StyledSentence| sentence.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>();
+    let is_lossless = outage.elected > 0 && outage.is_clean && view.totals.no_leader == 0;
     if is_lossless && view.ledger.is_none_or(|ledger| ledger.lost == 0) {
         // The reason comes first if it fits, and other effects are left out.
         let short_end = vec![strong(subject), plain(format!("{new_leaders}, nothing lost."))];
@@ -263,7 +265,7 @@ fn failover(view: &ClusterView, death: &OutageSummary) -> Headline {
         }
     }
     if let Some(offline) = offline {
-        match (death.elected, view.totals.no_leader) {
+        match (outage.elected, view.totals.no_leader) {
             (0, leaderless @ 2..) => {
                 medium.push(strong(format!("{leaderless} partitions have no leader.")));
                 long.push(bad(format!("{leaderless} partitions have no leader. ")));
@@ -277,17 +279,17 @@ fn failover(view: &ClusterView, death: &OutageSummary) -> Headline {
         }
     }
     if let Some(stalled) = stalled {
-        let clause = stalled_clause(stalled);
+        let clause = format_stalled_clause(stalled);
         // With long names the least important fact is left out.
         if cells(&long) + super::pen::width(&clause) <= 135 {
             long.push(waiting(clause));
         }
     }
-    headline("FAILOVER", HeadlineLevel::Bad, [short, medium, long])
+    headline("FAILOVER", HeadlineSeverity::Bad, [short, medium, long])
 }
 
 /// A partition without a leader, and the reason. `lacks` is the verb.
-fn offline_clause(offline: &WorstPartition, lacks: &str) -> Sentence {
+fn offline_clause(offline: &UnhealthyPartition, lacks: &str) -> StyledSentence {
     match offline.waits_for {
         Some(broker) => {
             vec![bad(format!("{} {lacks}", offline.name)), plain(format!(": only {broker} had every record. "))]
@@ -296,21 +298,21 @@ fn offline_clause(offline: &WorstPartition, lacks: &str) -> Sentence {
     }
 }
 
-fn stalled_clause(stalled: &WorstPartition) -> String {
+fn format_stalled_clause(stalled: &UnhealthyPartition) -> String {
     match stalled.waits_for {
         Some(broker) => format!("{} waits for {broker}.", stalled.name),
         None => format!("{} waits.", stalled.name),
     }
 }
 
-fn still_down(view: &ClusterView, death: &OutageSummary) -> Headline {
-    let ago = format_span(view.at_ms.saturating_sub(death.at_ms));
-    let (died, has_been) = down_phrases(&death.state);
-    let missing = plural(u64::from(view.totals.missing_copy), "partition");
+fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
+    let ago = format_duration(view.at_ms.saturating_sub(outage.at_ms));
+    let (died, has_been) = outage_phrases(&outage.state);
+    let missing = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
-    let broker = death.broker;
+    let broker = outage.broker;
     let key = recovery_hint(view, broker);
-    let level = if view.totals.no_leader > 0 { HeadlineLevel::Bad } else { HeadlineLevel::Notice };
+    let level = if view.totals.no_leader > 0 { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice };
     let mut long = vec![
         strong(format!("Broker {broker} {has_been} {ago}. ")),
         plain(format!("{missing} {are} under-replicated; each has a leader. ")),
@@ -319,7 +321,7 @@ fn still_down(view: &ClusterView, death: &OutageSummary) -> Headline {
         long[1] = plain(format!("{missing} {are} under-replicated. "));
         match worst.severity {
             PartitionSeverity::NoLeader => long.extend(offline_clause(worst, "has no leader")),
-            _ => long.push(waiting(format!("{} ", stalled_clause(worst)))),
+            _ => long.push(waiting(format!("{} ", format_stalled_clause(worst)))),
         }
     }
     long.push(keys(format!("{key}.")));
@@ -342,9 +344,9 @@ fn still_down(view: &ClusterView, death: &OutageSummary) -> Headline {
     )
 }
 
-fn no_leader(view: &ClusterView) -> Option<Headline> {
+fn leaderless_partitions(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::NoLeader)?;
-    let ago = format_span(view.at_ms.saturating_sub(worst.since_ms));
+    let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
     let others = u64::from(view.totals.no_leader.saturating_sub(1));
     let and = if others > 0 { format!(" and {} more", format_count(others)) } else { String::new() };
     let have = if others > 0 { "have" } else { "has" };
@@ -358,7 +360,7 @@ fn no_leader(view: &ClusterView) -> Option<Headline> {
     };
     Some(headline(
         "NO LEADER",
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![bad(format!("{name}{and} {have} no leader"))],
             vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(short_reason)],
@@ -367,10 +369,10 @@ fn no_leader(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn catching_up(view: &ClusterView) -> Option<Headline> {
-    let CatchUp { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
+fn replicas_catching_up(view: &ClusterView) -> Option<StatusHeadline> {
+    let BrokerCatchUp { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
     let behind = format_count(records);
-    let replicas = plural(u64::from(replicas), "replica");
+    let replicas = pluralize(u64::from(replicas), "replica");
     let cut_clause = match truncated {
         0 => String::new(),
         1 => "It truncated 1 unreplicated record and fetches what it missed: ".to_string(),
@@ -379,7 +381,7 @@ fn catching_up(view: &ClusterView) -> Option<Headline> {
     let fetches_clause = if truncated == 0 { "It fetches what it missed: " } else { &cut_clause };
     Some(headline(
         "CATCHING UP",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![strong(format!("Broker {broker} is back, ")), plain(format!("with a lag of {behind} records."))],
             vec![
@@ -394,9 +396,9 @@ fn catching_up(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn stalled(view: &ClusterView) -> Option<Headline> {
+fn stalled(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::Stalled)?;
-    let ago = format_span(view.at_ms.saturating_sub(worst.since_ms));
+    let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
     let name = &worst.name;
     let others = u64::from(view.totals.stalled.saturating_sub(1));
     let more = if others > 0 { format!(" {} more stall.", format_count(others)) } else { String::new() };
@@ -404,7 +406,7 @@ fn stalled(view: &ClusterView) -> Option<Headline> {
     let blocker = blocker.as_deref().unwrap_or("a replica in the ISR");
     Some(headline(
         "HW STALLED",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![waiting(format!("{name} waits for {blocker}."))],
             vec![
@@ -420,23 +422,23 @@ fn stalled(view: &ClusterView) -> Option<Headline> {
 }
 
 /// The reassignments, and their progress.
-fn reassigning(view: &ClusterView) -> Option<Headline> {
+fn reassigning(view: &ClusterView) -> Option<StatusHeadline> {
     let totals = view.totals;
     if totals.moving == 0 {
         return None;
     }
-    let reassignments = plural(u64::from(totals.moving), "reassignment");
+    let reassignments = pluralize(u64::from(totals.moving), "reassignment");
     let (copied, total) = (totals.moving_copied, totals.moving_bytes);
     let subject = || strong(format!("{reassignments} in progress"));
     if total == 0 {
         let sentence = vec![subject(), plain(".")];
-        return Some(headline("REASSIGNING", HeadlineLevel::Notice, [sentence.clone(), sentence.clone(), sentence]));
+        return Some(headline("REASSIGNING", HeadlineSeverity::Notice, [sentence.clone(), sentence.clone(), sentence]));
     }
     let percent = copied.saturating_mul(100) / total;
     let progress = format!("{} of {}", format_bytes(copied), format_bytes(total));
     Some(headline(
         "REASSIGNING",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![subject(), plain(format!(": {percent} % copied."))],
             vec![subject(), plain(format!(": {percent} % copied, {progress}."))],
@@ -449,11 +451,11 @@ fn reassigning(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn under_replicated(view: &ClusterView) -> Option<Headline> {
+fn under_replicated(view: &ClusterView) -> Option<StatusHeadline> {
     if view.totals.missing_copy == 0 {
         return None;
     }
-    let partitions = plural(u64::from(view.totals.missing_copy), "partition");
+    let partitions = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
     let (short, long) = match consumer_lag(view) {
         0 => (
@@ -470,7 +472,7 @@ fn under_replicated(view: &ClusterView) -> Option<Headline> {
     };
     Some(headline(
         "UNDER-REPLICATED",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![waiting(format!("{partitions} {are} under-replicated."))],
             vec![waiting(format!("{partitions} {are} under-replicated. ")), plain(short)],
@@ -487,14 +489,14 @@ fn consumer_lag(view: &ClusterView) -> u64 {
     if behind > (view.totals.records_in_per_s * SECONDS).max(100) { behind } else { 0 }
 }
 
-fn empty_cluster(view: &ClusterView) -> Option<Headline> {
+fn empty_cluster(view: &ClusterView) -> Option<StatusHeadline> {
     if !view.health.no_topics {
         return None;
     }
     let brokers = view.brokers.iter().filter(|card| card.state.is_responsive()).count() as u64;
     let are = if brokers == 1 { "is" } else { "are" };
-    let subject = plural(brokers, "broker");
+    let subject = pluralize(brokers, "broker");
     let sentence = vec![strong(format!("{subject} {are} up and there is nothing in them yet."))];
     let short = vec![strong(format!("{subject} {are} up, with nothing in them yet."))];
-    Some(headline("READY", HeadlineLevel::Good, [short, sentence.clone(), sentence]))
+    Some(headline("READY", HeadlineSeverity::Good, [short, sentence.clone(), sentence]))
 }

@@ -1,10 +1,10 @@
-//! [`Headline`]: a sentence in three lengths, and the parts from which screens build one.
+//! [`StatusHeadline`]: a sentence in three lengths, and the parts from which screens build one.
 
 use kafkarium_observer::view::ExplainSubject;
 
 /// The tone of a part of a headline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Tone {
+pub enum TextEmphasis {
     /// As plain text.
     Plain,
     /// The subject.
@@ -19,42 +19,42 @@ pub enum Tone {
 
 /// The severity of a headline, which sets the colour of its chip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum HeadlineLevel {
+pub enum HeadlineSeverity {
     /// Nothing to do.
     Good,
-    /// Worth a look.
+    /// Needs attention.
     Notice,
     /// Something does not work.
     Bad,
-    /// The cluster decides who has authority.
+    /// An election is in progress.
     Election,
 }
 
 /// A sentence in parts.
-pub type Sentence = Vec<(Tone, String)>;
+pub type StyledSentence = Vec<(TextEmphasis, String)>;
 
 /// What the headline row shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Headline {
+pub struct StatusHeadline {
     /// One or two words in capitals.
     pub chip: String,
     /// The chip's colour.
-    pub level: HeadlineLevel,
+    pub level: HeadlineSeverity,
     /// The sentence in three lengths, the shortest first.
-    pub variants: [Sentence; 3],
+    pub variants: [StyledSentence; 3],
     /// What `w` explains.
-    pub about: ExplainSubject,
+    pub subject: ExplainSubject,
 }
 
-impl Headline {
+impl StatusHeadline {
     /// The same headline with another subject for `w`.
-    pub(crate) fn about(self, about: ExplainSubject) -> Headline {
-        Headline { about, ..self }
+    pub(crate) fn subject(self, subject: ExplainSubject) -> StatusHeadline {
+        StatusHeadline { subject, ..self }
     }
 
     /// The longest variant that fits in `cells`, or else the shortest.
-    pub(crate) fn longest_fitting(&self, cells: u16) -> &Sentence {
-        let fits = |sentence: &&Sentence| {
+    pub(crate) fn longest_fitting(&self, cells: u16) -> &StyledSentence {
+        let fits = |sentence: &&StyledSentence| {
             sentence.iter().map(|(_, text)| crate::pen::width(text)).fold(0, u16::saturating_add) <= cells
         };
         self.variants.iter().rev().find(fits).unwrap_or(&self.variants[0])
@@ -62,27 +62,31 @@ impl Headline {
 
     /// The longest variant as plain text, without key hints.
     pub fn to_text(&self) -> String {
-        let parts = self.variants[2].iter().filter(|(tone, _)| *tone != Tone::Keys);
+        let parts = self.variants[2].iter().filter(|(tone, _)| *tone != TextEmphasis::Keys);
         parts.map(|(_, text)| &text[..]).collect::<String>().trim_end().to_owned()
     }
 }
 
-pub(crate) fn plain(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Plain, text.into())
+pub(crate) fn plain(text: impl Into<String>) -> (TextEmphasis, String) {
+    (TextEmphasis::Plain, text.into())
 }
-pub(crate) fn strong(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Strong, text.into())
+pub(crate) fn strong(text: impl Into<String>) -> (TextEmphasis, String) {
+    (TextEmphasis::Strong, text.into())
 }
-pub(crate) fn bad(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Bad, text.into())
+pub(crate) fn bad(text: impl Into<String>) -> (TextEmphasis, String) {
+    (TextEmphasis::Bad, text.into())
 }
-pub(crate) fn waiting(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Waiting, text.into())
+pub(crate) fn waiting(text: impl Into<String>) -> (TextEmphasis, String) {
+    (TextEmphasis::Waiting, text.into())
 }
-pub(crate) fn keys(text: impl Into<String>) -> (Tone, String) {
-    (Tone::Keys, text.into())
+pub(crate) fn keys(text: impl Into<String>) -> (TextEmphasis, String) {
+    (TextEmphasis::Keys, text.into())
 }
 
-pub(crate) fn headline(chip: impl Into<String>, level: HeadlineLevel, variants: [Sentence; 3]) -> Headline {
-    Headline { chip: chip.into(), level, variants, about: ExplainSubject::Headline }
+pub(crate) fn headline(
+    chip: impl Into<String>,
+    level: HeadlineSeverity,
+    variants: [StyledSentence; 3],
+) -> StatusHeadline {
+    StatusHeadline { chip: chip.into(), level, variants, subject: ExplainSubject::Headline }
 }

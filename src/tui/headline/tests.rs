@@ -2,9 +2,9 @@
 
 use super::*;
 use kafkarium_observer::view::{
-    AttachedStatus, BrokerCard, BrokerId, DiskLoss, ElectionStatus, GroupsView, HealthSummary, LeaderTerm, LostRecords,
-    OpenTransaction, PartitionName, PartitionTotals, QuorumReach, QuorumReplica, QuorumRole, QuorumView, StuckGroup,
-    TransactionRow,
+    AttachedClusterStatus, BrokerCard, BrokerId, DiskLoss, ElectionStatus, GroupsView, HealthSummary, LeaderTerm,
+    LostRecords, OpenTransaction, PartitionName, PartitionTotals, QuorumMemberView, QuorumReachability, QuorumRoleView,
+    QuorumView, StuckGroup, TransactionRow,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -17,7 +17,7 @@ fn card(id: i32, state: BrokerState) -> BrokerCard {
         cause: String::new(),
         fenced_at_ms: None,
         last_heartbeat_ms: None,
-        quorum: QuorumRole::Voter,
+        quorum: QuorumRoleView::Voter,
         leaders: 0,
         replicas: 0,
         bytes_in_per_s: Some(0),
@@ -43,12 +43,12 @@ fn healthy_view() -> ClusterView {
     view([BrokerState::Running, BrokerState::Running, BrokerState::Running])
 }
 
-fn worst(severity: PartitionSeverity, broker: i32) -> WorstPartition {
+fn worst(severity: PartitionSeverity, broker: i32) -> UnhealthyPartition {
     let (name, waits_for) = (PartitionName::new("payments", 2), Some(BrokerId(broker)));
-    WorstPartition { name, severity, since_ms: 3_597_900, waits_for }
+    UnhealthyPartition { name, severity, since_ms: 3_597_900, waits_for }
 }
 
-fn death(state: BrokerState, ago_ms: u64, elected: u32) -> Option<OutageSummary> {
+fn outage(state: BrokerState, ago_ms: u64, elected: u32) -> Option<OutageSummary> {
     let at_ms = 3_600_000 - ago_ms;
     let fence_at_ms = (ago_ms < 2_000).then_some(at_ms + 2_000);
     Some(OutageSummary {
@@ -64,9 +64,10 @@ fn death(state: BrokerState, ago_ms: u64, elected: u32) -> Option<OutageSummary>
 }
 
 /// What the Quorum screen sees, with one voter reached or not.
-fn quorum(reach: QuorumReach, from_ms: u64) -> ClusterView {
-    let voter = |(broker, reach)| QuorumReplica::unreported(BrokerId(broker), true, reach);
-    let replicas = [(1, QuorumReach::Majority), (2, QuorumReach::Majority), (3, reach)].map(voter).to_vec();
+fn quorum(reach: QuorumReachability, from_ms: u64) -> ClusterView {
+    let voter = |(broker, reach)| QuorumMemberView::unreported(BrokerId(broker), true, reach);
+    let replicas =
+        [(1, QuorumReachability::Majority), (2, QuorumReachability::Majority), (3, reach)].map(voter).to_vec();
     let before = LeaderTerm { epoch: 1_010, leader: BrokerId(3), from_ms: 3_000, until_ms: Some(from_ms - 412) };
     let terms = vec![before, LeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None }];
     let quorum = QuorumView { epoch: 1_011, needed: 2, replicas, terms, ..QuorumView::default() };
@@ -91,7 +92,7 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
     let (cut_off, next) = (Some((BrokerId(1), Some(3_600_620))), Some((BrokerId(3), 3_600_620)));
     let standing = || vec![(BrokerId(3), 1, true)];
     let split = Some(vec![(BrokerId(2), 1), (BrokerId(3), 1)]);
-    let mut after_a_cut = quorum(QuorumReach::Minority, 3_599_900);
+    let mut after_a_cut = quorum(QuorumReachability::Minority, 3_599_900);
     if let Some(quorum) = &mut after_a_cut.quorum {
         quorum.terms[0].until_ms = Some(3_599_900);
     }
@@ -109,10 +110,10 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
         ("ELECTION", with(ElectionStatus { cut_off, candidates: standing(), ..contest() })),
         ("SPLIT VOTE", with(ElectionStatus { split, next, ..contest() })),
         ("ELECTION", with(ElectionStatus { candidates: standing(), ..contest() })),
-        ("ELECTED", quorum(QuorumReach::Down, 3_599_900)),
+        ("ELECTED", quorum(QuorumReachability::Down, 3_599_900)),
         ("ELECTED", after_a_cut),
-        ("NO SPARE VOTER", quorum(QuorumReach::Down, 3_000_000)),
-        ("QUORUM", quorum(QuorumReach::Majority, 3_000_000)),
+        ("NO SPARE VOTER", quorum(QuorumReachability::Down, 3_000_000)),
+        ("QUORUM", quorum(QuorumReachability::Majority, 3_000_000)),
     ]
 }
 
@@ -131,7 +132,7 @@ fn before_any_election_the_headline_counts_leaderless_partitions() {
     let of = |no_leader, elected| {
         let worst = vec![worst(PartitionSeverity::NoLeader, 2)];
         let health = HealthSummary {
-            last_outage: death(BrokerState::Killed, 4_700, elected),
+            last_outage: outage(BrokerState::Killed, 4_700, elected),
             worst,
             ..HealthSummary::default()
         };
@@ -166,9 +167,9 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         last_offset: 12_853,
         rule: "acks=1 and the leader died".into(),
     };
-    let back = |truncated| vec![CatchUp { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
+    let back = |truncated| vec![BrokerCatchUp { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
     let dead =
-        |state, ago, elected| HealthSummary { last_outage: death(state, ago, elected), worst: offline(), ..none() };
+        |state, ago, elected| HealthSummary { last_outage: outage(state, ago, elected), worst: offline(), ..none() };
     vec![
         ("NO BROKER", view([BrokerState::Killed, BrokerState::Suspended, BrokerState::Stopped])),
         ("STARTING", view([BrokerState::Starting, BrokerState::Starting, BrokerState::Stopped])),
@@ -182,7 +183,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ("BROKER 2 DOWN", with(dead(BrokerState::Suspended, 134_000, 3), totals(1, 1, 15))),
         (
             "BROKER 2 DOWN",
-            with(HealthSummary { last_outage: death(BrokerState::Stopped, 134_000, 3), ..none() }, totals(0, 0, 15)),
+            with(HealthSummary { last_outage: outage(BrokerState::Stopped, 134_000, 3), ..none() }, totals(0, 0, 15)),
         ),
         ("NO LEADER", with(HealthSummary { worst: offline(), ..none() }, totals(14, 1, 0))),
         ("CATCHING UP", with(HealthSummary { catching_up: back(0), ..none() }, totals(0, 0, 5))),
@@ -227,15 +228,16 @@ fn every_headline_has_three_lengths() {
 #[test]
 fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     let state = BrokerState::Silent { reason: "connection refused".into() };
-    let health = HealthSummary { last_outage: death(state, 1_200, 0), ..HealthSummary::default() };
+    let health = HealthSummary { last_outage: outage(state, 1_200, 0), ..HealthSummary::default() };
     let totals = PartitionTotals { partitions: 28, missing_copy: 15, ..PartitionTotals::default() };
     let mut view = ClusterView { health, totals, ..healthy_view() };
-    view.host.attached = Some(AttachedStatus::default());
+    view.host.attached = Some(AttachedClusterStatus::default());
     assert!(cluster_headline(&view).to_text().contains("1.2 s"), "{}", cluster_headline(&view).to_text());
-    view.host.attached = Some(AttachedStatus { silent_from_start: vec![BrokerId(2)], ..AttachedStatus::default() });
+    view.host.attached =
+        Some(AttachedClusterStatus { silent_from_start: vec![BrokerId(2)], ..AttachedClusterStatus::default() });
     let headline = cluster_headline(&view);
     assert_eq!(
-        (headline.chip.as_str(), headline.about.clone()),
+        (headline.chip.as_str(), headline.subject.clone()),
         ("BROKER 2 DOWN", ExplainSubject::Broker(BrokerId(2)))
     );
     assert!(
@@ -272,7 +274,7 @@ fn w_explains_the_subject_of_the_headline() {
     let broker = |id| ExplainSubject::Broker(BrokerId(id));
     let partition = || ExplainSubject::Partition(PartitionName::new("payments", 2));
     for (chip, view) in headline_cases().into_iter().chain(quorum_cases()) {
-        let about = cluster_headline(&view).about;
+        let about = cluster_headline(&view).subject;
         let expected = match chip {
             "NO BROKER" | "STARTING" => broker(broker_id_of(&about)),
             "BROKER 2 DOWN" | "FAILOVER" => broker(2),
@@ -292,7 +294,10 @@ fn w_explains_the_subject_of_the_headline() {
         undo: "clock skew 2 +0s".into(),
         links: Vec::new(),
     };
-    assert_eq!(cluster_headline(&ClusterView { faults: vec![fault], ..healthy_view() }).about, ExplainSubject::Faults);
+    assert_eq!(
+        cluster_headline(&ClusterView { faults: vec![fault], ..healthy_view() }).subject,
+        ExplainSubject::Faults
+    );
 }
 
 fn broker_id_of(about: &ExplainSubject) -> i32 {
@@ -304,13 +309,13 @@ fn broker_id_of(about: &ExplainSubject) -> i32 {
 fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
     let crashed = BrokerState::Crashed { message: "no space left".into() };
     let mut view = view([BrokerState::Running, crashed.clone(), BrokerState::Running]);
-    view.health.last_outage = death(crashed, 134_000, 3);
+    view.health.last_outage = outage(crashed, 134_000, 3);
     let keys = |view: &ClusterView| {
         cluster_headline(view).variants.map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
     assert_eq!(keys(&view), ["R starts it."; 3]);
     let chip =
-        kafkarium_observer::view::FaultChip { kind: kafkarium_observer::view::FaultKind::Disk, text: "full".into() };
+        kafkarium_observer::view::FaultBadge { kind: kafkarium_observer::view::FaultKind::Disk, text: "full".into() };
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }

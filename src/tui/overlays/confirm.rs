@@ -1,13 +1,13 @@
-//! The question before an irreversible action, and the page with the output of a command.
+//! The confirmation before an irreversible action, and the page with the output of a command.
 
 use super::draw_dialog;
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::msg::{Cmd, DialogOutcome};
+use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
 use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::RequestPreview;
+use kafkarium_observer::view::DeletionPreview;
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -26,36 +26,36 @@ pub struct ConfirmDialog {
     pub verb: &'static str,
     pub cmd: Cmd,
     /// It belongs to an attached cluster: the user types its name.
-    pub confirmation: Option<NameConfirmation>,
+    pub confirmation: Option<TypeNameToConfirm>,
     /// `Esc` opened it; a second one confirms.
     pub is_exit_prompt: bool,
 }
 
 /// The confirmation before something of an attached cluster is destroyed.
 #[derive(Debug, Clone, Default)]
-pub struct NameConfirmation {
+pub struct TypeNameToConfirm {
     /// The request; without a name it cannot be confirmed.
-    pub preview: RequestPreview,
+    pub preview: DeletionPreview,
     /// The time of the last preview, in real time.
     pub previewed_ms: u64,
     input: Input,
 }
 
-impl NameConfirmation {
+impl TypeNameToConfirm {
     fn is_confirmed(&self) -> bool {
         !self.preview.name.is_empty() && self.input.value() == self.preview.name
     }
 
     /// How much of the name the user has typed.
-    fn progress(&self) -> String {
+    fn format_progress(&self) -> String {
         let name = self.preview.name.chars();
         let right = name.clone().zip(self.input.value().chars()).take_while(|(name, typed)| name == typed).count();
         format!("{right} of {} letters", name.count())
     }
 
     /// Its users, the request, and the same command of Kafka's tools.
-    fn lines(&self) -> Vec<(&'static str, String)> {
-        let RequestPreview { users, request, to, same_as: kafka_command, .. } = &self.preview;
+    fn detail_lines(&self) -> Vec<(&'static str, String)> {
+        let DeletionPreview { users, request, to, same_as: kafka_command, .. } = &self.preview;
         let users = users.iter().map(|user| ("Used", user.clone()));
         let sent = [("Request", request.clone()), ("To", to.clone()), ("Same as", kafka_command.clone())];
         users.chain(sent).filter(|(_, text)| !text.is_empty()).collect()
@@ -63,27 +63,27 @@ impl NameConfirmation {
 }
 
 impl ConfirmDialog {
-    pub fn key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn key(&mut self, key: &KeyEvent) -> DialogResponse {
         let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
         let leaves = self.is_exit_prompt || self.cmd == Cmd::Quit;
         match key.code {
-            KeyCode::Esc if self.is_exit_prompt => return DialogOutcome::close_with(self.cmd.clone()),
-            KeyCode::Enter if self.is_exit_prompt => return DialogOutcome::close(),
-            KeyCode::Char('c') if is_control && leaves => return DialogOutcome::close_with(self.cmd.clone()),
-            KeyCode::Char('c') if is_control => return DialogOutcome::close(),
-            KeyCode::Esc => return DialogOutcome::close(),
+            KeyCode::Esc if self.is_exit_prompt => return DialogResponse::close_with(self.cmd.clone()),
+            KeyCode::Enter if self.is_exit_prompt => return DialogResponse::close(),
+            KeyCode::Char('c') if is_control && leaves => return DialogResponse::close_with(self.cmd.clone()),
+            KeyCode::Char('c') if is_control => return DialogResponse::close(),
+            KeyCode::Esc => return DialogResponse::close(),
             _ => {}
         }
         if let Some(confirmation) = &mut self.confirmation {
             if key.code == KeyCode::Enter && confirmation.is_confirmed() {
-                return DialogOutcome::close_with(self.cmd.clone());
+                return DialogResponse::close_with(self.cmd.clone());
             }
             edit_input(&mut confirmation.input, key);
-            return DialogOutcome::stay();
+            return DialogResponse::stay();
         }
         match key.code {
-            KeyCode::Char(typed) if typed == self.key => DialogOutcome::close_with(self.cmd.clone()),
-            _ => DialogOutcome::stay(),
+            KeyCode::Char(typed) if typed == self.key => DialogResponse::close_with(self.cmd.clone()),
+            _ => DialogResponse::stay(),
         }
     }
 
@@ -94,7 +94,7 @@ impl ConfirmDialog {
     }
 
     /// Adds the effect that the cluster predicts.
-    pub fn add_consequence(&mut self, text: &str) {
+    pub fn add_predicted_effect(&mut self, text: &str) {
         if !self.text.contains(text) {
             self.text = format!("{}\n{text}", self.text);
         }
@@ -103,7 +103,7 @@ impl ConfirmDialog {
     /// Draws the question.
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         if let Some(confirmation) = &self.confirmation {
-            return self.draw_confirmation(pen, area, confirmation);
+            return self.draw_with_name_prompt(pen, area, confirmation);
         }
         let theme = pen.theme;
         let width = 72.min(area.width.saturating_sub(2));
@@ -144,8 +144,8 @@ impl ConfirmDialog {
 }
 
 impl ConfirmDialog {
-    /// Draws a question that a name confirms.
-    fn draw_confirmation(&self, pen: &mut Pen<'_>, area: Rect, confirmation: &NameConfirmation) {
+    /// Draws the dialog with a field in which the user types the name to confirm.
+    fn draw_with_name_prompt(&self, pen: &mut Pen<'_>, area: Rect, confirmation: &TypeNameToConfirm) {
         /// The column of the text, after its label.
         const LABEL: u16 = 9;
         let theme = pen.theme;
@@ -153,7 +153,7 @@ impl ConfirmDialog {
         let cells = width.saturating_sub(6);
         let mut rows: Vec<(&str, String)> = wrap(&self.text, cells).into_iter().map(|line| ("", line)).collect();
         let text_rows = rows.len();
-        for (label, text) in confirmation.lines() {
+        for (label, text) in confirmation.detail_lines() {
             let folded = wrap(&text, cells.saturating_sub(LABEL)).into_iter().enumerate();
             rows.extend(folded.map(|(row, line)| (if row == 0 { label } else { " " }, line)));
         }
@@ -173,7 +173,7 @@ impl ConfirmDialog {
         }
         pen.text(x, last, cells, "Type its name to continue:", theme.fg(ColorRole::Text));
         let after = super::draw_input(pen, x, last + 1, 40.min(cells / 2), &confirmation.input, true);
-        pen.text(after + 2, last + 1, 24, &confirmation.progress(), theme.fg(ColorRole::Dim));
+        pen.text(after + 2, last + 1, 24, &confirmation.format_progress(), theme.fg(ColorRole::Dim));
         let role = if confirmation.is_confirmed() { ColorRole::Dead } else { ColorRole::Faint };
         let keys = [
             styled("Esc", theme.bold(ColorRole::Focus)),
@@ -187,7 +187,7 @@ impl ConfirmDialog {
 
 /// The output of a command.
 #[derive(Debug, Clone)]
-pub struct OutputDialog {
+pub struct CommandOutputDialog {
     /// The line that was run.
     pub line: String,
     /// Its output.
@@ -196,21 +196,21 @@ pub struct OutputDialog {
     pub scroll: usize,
 }
 
-impl OutputDialog {
+impl CommandOutputDialog {
     /// The width of the page on a terminal with this many columns, and its rows.
-    fn page(&self, columns: u16) -> (u16, Vec<&str>) {
+    fn wrap_lines(&self, columns: u16) -> (u16, Vec<&str>) {
         let longest = self.lines.iter().map(|line| width(line)).max().unwrap_or(0);
         let cells = longest.saturating_add(4).clamp(50, 140).min(columns);
         (cells, self.lines.iter().flat_map(|line| split_to_width(line, cells.saturating_sub(4))).collect())
     }
 
     /// Handles a key, on a terminal with this many columns.
-    pub fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogOutcome {
-        let last = self.page(columns).1.len().saturating_sub(1);
+    pub fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogResponse {
+        let last = self.wrap_lines(columns).1.len().saturating_sub(1);
         let step = |scroll: usize, by: isize| scroll.min(last).saturating_add_signed(by).min(last);
         match key.code {
-            KeyCode::Esc | KeyCode::Enter | KeyCode::Char('q') => return DialogOutcome::close(),
-            KeyCode::Char('y') => return DialogOutcome::stay_with(Cmd::Copy(self.lines.join("\n"))),
+            KeyCode::Esc | KeyCode::Enter | KeyCode::Char('q') => return DialogResponse::close(),
+            KeyCode::Char('y') => return DialogResponse::stay_with(Cmd::Copy(self.lines.join("\n"))),
             KeyCode::Down | KeyCode::Char('j') => self.scroll = step(self.scroll, 1),
             KeyCode::Up | KeyCode::Char('k') => self.scroll = step(self.scroll, -1),
             KeyCode::PageDown | KeyCode::Char(' ') => self.scroll = step(self.scroll, 15),
@@ -219,13 +219,13 @@ impl OutputDialog {
             KeyCode::End | KeyCode::Char('G') => self.scroll = last,
             _ => {}
         }
-        DialogOutcome::stay()
+        DialogResponse::stay()
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let keys = [("↑ ↓", "scroll"), ("y", "copy"), ("Esc", "close")];
-        let (cells, rows) = self.page(area.width);
+        let (cells, rows) = self.wrap_lines(area.width);
         let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(4);
         let inside = draw_dialog(pen, area, cells, height, ColorRole::Focus, &self.line, &keys);
         let in_view = inside.height.saturating_sub(1);
@@ -249,9 +249,12 @@ mod tests {
     #[test]
     fn lines_wider_than_the_page_wrap_and_all_rows_scroll() {
         let line = format!("orders-0   leader 1   {}offsets 0 to 1234", " ".repeat(60));
-        let mut output =
-            OutputDialog { line: "topic describe orders".into(), lines: vec![line.clone(), "end".into()], scroll: 0 };
-        let (cells, rows) = output.page(80);
+        let mut output = CommandOutputDialog {
+            line: "topic describe orders".into(),
+            lines: vec![line.clone(), "end".into()],
+            scroll: 0,
+        };
+        let (cells, rows) = output.wrap_lines(80);
         assert_eq!((cells, rows.len()), (80, 3));
         assert_eq!(rows[..2].concat(), line, "nothing is left out, blanks neither");
         output.on_key(&KeyEvent::new(KeyCode::End, KeyModifiers::NONE), 80);

@@ -3,8 +3,8 @@
 use super::{DialogContext, draw_dialog, scroll_for_key};
 use crate::headline;
 use crate::input::{KeyCode, KeyEvent};
-use crate::msg::{Cmd, DialogOutcome};
-use crate::numbers::format_span;
+use crate::msg::{Cmd, DialogResponse};
+use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark;
@@ -16,18 +16,18 @@ pub fn on_key(
     scroll: &mut usize,
     key: &KeyEvent,
     context: DialogContext<'_>,
-) -> DialogOutcome {
-    let area = context.body();
+) -> DialogResponse {
+    let area = context.body_area();
     let lines = lines(context.theme, subject, context.view, page_width(area)).len();
     if let Some(to) = scroll_for_key(*scroll, key, lines, visible_rows(lines, area)) {
         *scroll = to;
-        return DialogOutcome::stay();
+        return DialogResponse::stay();
     }
     match key.code {
-        KeyCode::Esc | KeyCode::Enter | KeyCode::Char('w' | 'q') => DialogOutcome::close(),
-        KeyCode::Char('u') => DialogOutcome::close_with(Cmd::Run("undo".into())),
-        KeyCode::Char('H') => DialogOutcome::close_with(Cmd::Run("heal".into())),
-        _ => DialogOutcome::stay(),
+        KeyCode::Esc | KeyCode::Enter | KeyCode::Char('w' | 'q') => DialogResponse::close(),
+        KeyCode::Char('u') => DialogResponse::close_with(Cmd::Run("undo".into())),
+        KeyCode::Char('H') => DialogResponse::close_with(Cmd::Run("heal".into())),
+        _ => DialogResponse::stay(),
     }
 }
 
@@ -70,7 +70,7 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
     for (y, line) in (inside.y + 2..).zip(&lines[first..first + visible_rows]) {
         pen.styled_text(inside.x, y, inside.width, line);
     }
-    pen.more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
+    pen.draw_more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
 }
 
 /// The chain of causes, or that there is none.
@@ -86,9 +86,9 @@ fn lines(theme: &Theme, subject: &ExplainSubject, view: &ClusterView, width: u16
         let moment = if step.expected && step.at_ms <= view.at_ms {
             "then".to_owned()
         } else if step.expected {
-            format!("in {}", format_span(step.at_ms - view.at_ms))
+            format!("in {}", format_duration(step.at_ms - view.at_ms))
         } else {
-            format!("T−{}", format_span(view.at_ms.saturating_sub(step.at_ms)))
+            format!("T−{}", format_duration(view.at_ms.saturating_sub(step.at_ms)))
         };
         let role = if step.expected { ColorRole::Dim } else { ColorRole::Text };
         for (row, text) in wrap(&step.text, text_cells).into_iter().enumerate() {
@@ -103,7 +103,7 @@ fn lines(theme: &Theme, subject: &ExplainSubject, view: &ClusterView, width: u16
     if explanation.is_none_or(|explanation| explanation.steps.is_empty()) {
         let headline = headline::cluster_headline(view);
         let text: String = headline.variants[2].iter().map(|(_, text)| text.as_str()).collect();
-        let calm = headline.level == headline::sentence::HeadlineLevel::Good;
+        let calm = headline.level == headline::sentence::HeadlineSeverity::Good;
         let reason = if calm { "Nothing is wrong, so there is nothing to explain." } else { &text };
         lines.extend(
             wrap(reason, width.saturating_sub(6)).into_iter().map(|text| vec![styled(text, theme.fg(ColorRole::Text))]),

@@ -1,17 +1,17 @@
 //! The fields of forms: their values, and the result of the validation.
 //!
-//! Not here: which fields a form has, and the validation (`form`, `fault_form`).
+//! Not here: which fields a form has, and the validation (`form`, `command_form`).
 
 use super::draw_input;
 use crate::glyphs;
 use crate::pen::{Pen, truncate_words};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
 /// The value of a form field.
 #[derive(Debug, Clone)]
-pub(super) enum FieldValue {
+pub(super) enum FormFieldValue {
     Text(Input),
     /// Text that is not shown.
     Secret(Input),
@@ -23,7 +23,7 @@ pub(super) enum FieldValue {
 #[derive(Debug, Clone)]
 pub(super) struct FormField {
     pub(super) label: &'static str,
-    pub(super) content: FieldValue,
+    pub(super) content: FormFieldValue,
     /// What it means, shown while it has the focus.
     pub(super) help: &'static str,
 }
@@ -42,7 +42,7 @@ pub enum FieldValidation {
 
 impl FieldValidation {
     /// The glyph, the message and the colour role of the result.
-    pub(super) fn display_parts(&self) -> (&'static str, &str, ColorRole) {
+    pub(super) fn glyph_text_color(&self) -> (&'static str, &str, ColorRole) {
         match self {
             FieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
             FieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
@@ -54,11 +54,11 @@ impl FieldValidation {
 
 impl FormField {
     pub(super) fn text(label: &'static str, value: impl Into<String>, help: &'static str) -> FormField {
-        FormField { label, content: FieldValue::Text(Input::new(value.into())), help }
+        FormField { label, content: FormFieldValue::Text(Input::new(value.into())), help }
     }
 
     pub(super) fn secret(label: &'static str, help: &'static str) -> FormField {
-        FormField { label, content: FieldValue::Secret(Input::default()), help }
+        FormField { label, content: FormFieldValue::Secret(Input::default()), help }
     }
 
     pub(super) fn choice(
@@ -67,14 +67,14 @@ impl FormField {
         index: usize,
         help: &'static str,
     ) -> FormField {
-        FormField { label, content: FieldValue::Choice(options, index), help }
+        FormField { label, content: FormFieldValue::Choice(options, index), help }
     }
 
     /// What is typed, without blanks around it, or chosen.
     pub(super) fn value(&self) -> &str {
         match &self.content {
-            FieldValue::Text(input) | FieldValue::Secret(input) => input.value().trim(),
-            FieldValue::Choice(options, index) => options[*index],
+            FormFieldValue::Text(input) | FormFieldValue::Secret(input) => input.value().trim(),
+            FormFieldValue::Choice(options, index) => options[*index],
         }
     }
 
@@ -92,23 +92,23 @@ impl FormField {
         pen.text(row.x, row.y, label_cells - 1, self.label, label);
         let x = row.x + label_cells;
         match &self.content {
-            FieldValue::Text(input) => {
+            FormFieldValue::Text(input) => {
                 draw_input(pen, x, row.y, cells, input, has_focus);
             }
-            FieldValue::Secret(input) => {
+            FormFieldValue::Secret(input) => {
                 let hidden = "*".repeat(input.value().chars().count());
                 draw_input(pen, x, row.y, cells, &Input::new(hidden).with_cursor(input.cursor()), has_focus);
             }
-            FieldValue::Choice(options, chosen) => {
+            FormFieldValue::Choice(options, chosen) => {
                 if has_focus {
-                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, Background::Selection);
+                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, BackgroundRole::Selection);
                 }
                 let shown = options[*chosen];
                 let shown = if has_focus { format!("‹ {shown} ›") } else { shown.to_owned() };
                 pen.text(x, row.y, cells, &shown, theme.bold(ColorRole::Text));
             }
         }
-        let (glyph, message, role) = validation.display_parts();
+        let (glyph, message, role) = validation.glyph_text_color();
         let at = x + cells + 1;
         let available = row.right().saturating_sub(at);
         pen.text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));

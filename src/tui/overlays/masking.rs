@@ -5,19 +5,19 @@
 
 use crate::glyphs::MASKED;
 use kafkarium_command::redact_line;
-use kafkarium_engine::controller::secrets::{HIDDEN, is_secret};
+use kafkarium_engine::controller::secrets::{HIDDEN_VALUE, is_secret};
 
 /// The line with a dot for each character of a secret.
 pub(super) fn mask_secrets(line: &str) -> String {
     let Some(first) = line.find('=') else { return line.to_owned() };
     let before = line[..first].rfind(char::is_whitespace).map_or(0, |blank| blank + 1);
     // Whether these are settings of brokers: any unknown one may be a secret.
-    if redact_line(&format!("{}x=x", &line[..before])).contains(HIDDEN) {
+    if redact_line(&format!("{}x=x", &line[..before])).contains(HIDDEN_VALUE) {
         return mask_settings(line);
     }
     // A line that is not a command, or not yet, is shown up to its first secret.
     let visible = redact_line(line);
-    match visible.strip_suffix(HIDDEN).and_then(|visible| Some((visible, line.strip_prefix(visible)?))) {
+    match visible.strip_suffix(HIDDEN_VALUE).and_then(|visible| Some((visible, line.strip_prefix(visible)?))) {
         Some((visible, secret)) => format!("{visible}{}", MASKED.repeat(secret.chars().count())),
         None => line.to_owned(),
     }

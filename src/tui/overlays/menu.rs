@@ -7,10 +7,10 @@ use super::{draw_dialog, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
-use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::msg::{Cmd, CommandPreview, DialogResponse};
 use crate::overlays::palette::severity_style;
 use crate::pen::{Pen, styled, wrap};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
@@ -45,7 +45,7 @@ pub struct ActionMenu {
     list: ListState<()>,
     /// `↵` has shown the effect of the selected entry: the next one runs it.
     is_effect_shown: bool,
-    forecast: Option<CommandForecast>,
+    forecast: Option<CommandPreview>,
 }
 
 impl ActionMenu {
@@ -56,7 +56,7 @@ impl ActionMenu {
     }
 
     /// Requests the effect of the selected item.
-    pub fn forecast_requests(&self) -> Vec<Cmd> {
+    pub fn preview_requests(&self) -> Vec<Cmd> {
         match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => vec![Cmd::RequestForecast(line.clone())],
             _ => Vec::new(),
@@ -64,38 +64,38 @@ impl ActionMenu {
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: CommandForecast) {
+    pub fn forecast(&mut self, forecast: CommandPreview) {
         self.forecast = Some(forecast);
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let key = letters_as_arrows(key);
         match key.code {
-            KeyCode::Esc => DialogOutcome::close(),
+            KeyCode::Esc => DialogResponse::close(),
             KeyCode::Enter => match self.items.get(self.list.index) {
                 Some(item) if self.is_effect_shown || item.is_read_only() => {
-                    DialogOutcome::close_with(item.cmd.clone())
+                    DialogResponse::close_with(item.cmd.clone())
                 }
                 Some(_) => {
                     self.is_effect_shown = true;
-                    DialogOutcome { close: false, cmds: self.forecast_requests() }
+                    DialogResponse { close: false, cmds: self.preview_requests() }
                 }
-                None => DialogOutcome::close(),
+                None => DialogResponse::close(),
             },
             KeyCode::Char(typed) => match self.items.iter().find(|item| item.key == typed) {
-                Some(item) => DialogOutcome::close_with(item.cmd.clone()),
-                None => DialogOutcome::stay(),
+                Some(item) => DialogResponse::close_with(item.cmd.clone()),
+                None => DialogResponse::stay(),
             },
             KeyCode::Home | KeyCode::End => {
                 self.list.index = if key.code == KeyCode::Home { 0 } else { self.items.len().saturating_sub(1) };
                 self.is_effect_shown = false;
-                DialogOutcome { close: false, cmds: self.forecast_requests() }
+                DialogResponse { close: false, cmds: self.preview_requests() }
             }
             _ if move_selection(&mut self.list, self.items.len(), &key) => {
                 self.is_effect_shown = false;
-                DialogOutcome { close: false, cmds: self.forecast_requests() }
+                DialogResponse { close: false, cmds: self.preview_requests() }
             }
-            _ => DialogOutcome::stay(),
+            _ => DialogResponse::stay(),
         }
     }
 
@@ -115,14 +115,14 @@ impl ActionMenu {
         let mut y = inside.y;
         for (index, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
             if index == self.list.index {
-                pen.draw_selection(inside, inside.x, y, Background::Selection);
+                pen.draw_selection(inside, inside.x, y, BackgroundRole::Selection);
             }
             pen.text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
             pen.text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));
             pen.text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
             y += 1;
         }
-        pen.more_line(inside.x + 5, y, inside.width, shown.below);
+        pen.draw_more_line(inside.x + 5, y, inside.width, shown.below);
         y += u16::from(shown.below > 0);
         let line = match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => line.as_str(),
@@ -131,14 +131,14 @@ impl ActionMenu {
         if self.is_effect_shown {
             let again = [
                 styled("press ", theme.fg(ColorRole::Dim)),
-                styled(glyphs::ENTER, theme.chip(ColorRole::Focus)),
+                styled(glyphs::ENTER, theme.badge(ColorRole::Focus)),
                 styled(format!(" again to {line}"), theme.bold(ColorRole::Text)),
             ];
             pen.styled_text(inside.x, y + 1, inside.width, &again);
             y += 1;
         }
         let forecast = self.forecast.as_ref().filter(|forecast| forecast.line == line);
-        let Some(consequence) = forecast.and_then(|forecast| forecast.consequence.as_ref()) else { return };
+        let Some(consequence) = forecast.and_then(|forecast| forecast.effect.as_ref()) else { return };
         let (role, glyph) = severity_style(consequence.severity);
         for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(3).enumerate() {
             let at = y + 1 + row as u16;

@@ -15,11 +15,11 @@ pub(crate) mod palette;
 pub(crate) mod tail;
 pub mod toast;
 
-use super::list::{ListMove, ListState};
+use super::list::{ListState, SelectionMove};
 use super::model::Model;
-use super::msg::DialogOutcome;
+use super::msg::DialogResponse;
 use super::pen::{Pen, StyledText, styled};
-use super::theme::{Background, ColorRole, Theme};
+use super::theme::{BackgroundRole, ColorRole, Theme};
 use crate::input::{KeyCode, KeyEvent};
 use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
@@ -37,7 +37,7 @@ pub struct DialogContext<'a> {
 
 impl DialogContext<'_> {
     /// The area for dialogs: the body between header and hints.
-    fn body(&self) -> Rect {
+    fn body_area(&self) -> Rect {
         let Rect { x, y, width, height } = self.terminal;
         Rect { x, y: y + 1, width, height: height.saturating_sub(2) }
     }
@@ -45,9 +45,9 @@ impl DialogContext<'_> {
 
 /// A dialog.
 #[derive(Debug, Clone)]
-pub enum Overlay {
+pub enum Dialog {
     /// `:`
-    Palette(Box<palette::Palette>),
+    Palette(Box<palette::CommandPalette>),
     /// `?`
     Help(help::HelpDialog),
     /// `w`: its subject, and the scroll position.
@@ -55,59 +55,59 @@ pub enum Overlay {
     /// Produce, consume, new topic.
     Form(Box<form::TopicForm>),
     /// Faults of a link, a disk or a clock; an ACL, a quota, a password.
-    Fault(Box<fault_form::FaultForm>),
+    Fault(Box<fault_form::CommandForm>),
     /// `x`, and the choice of a link to cut.
     Menu(menu::ActionMenu),
     /// A question before something that cannot be undone.
     Confirm(confirm::ConfirmDialog),
     /// Records of a topic as they come.
-    Tail(Box<tail::TailDialog>),
+    Tail(Box<tail::TopicTailDialog>),
     /// The output of a command.
-    Output(confirm::OutputDialog),
+    Output(confirm::CommandOutputDialog),
 }
 
-impl Overlay {
+impl Dialog {
     /// A key for this dialog.
-    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
         match self {
-            Overlay::Palette(palette) => palette.on_key(key),
-            Overlay::Help(help) => help.on_key(key, context),
-            Overlay::Explain(about, scroll) => explain::on_key(about, scroll, key, context),
-            Overlay::Form(form) => form.on_key(key),
-            Overlay::Fault(form) => form.on_key(key),
-            Overlay::Menu(menu) => menu.on_key(key),
-            Overlay::Confirm(confirm) => confirm.key(key),
-            Overlay::Tail(tail) => tail.on_key(key),
-            Overlay::Output(output) => output.on_key(key, context.terminal.width),
+            Dialog::Palette(palette) => palette.on_key(key),
+            Dialog::Help(help) => help.on_key(key, context),
+            Dialog::Explain(about, scroll) => explain::on_key(about, scroll, key, context),
+            Dialog::Form(form) => form.on_key(key),
+            Dialog::Fault(form) => form.on_key(key),
+            Dialog::Menu(menu) => menu.on_key(key),
+            Dialog::Confirm(confirm) => confirm.key(key),
+            Dialog::Tail(tail) => tail.on_key(key),
+            Dialog::Output(output) => output.on_key(key, context.terminal.width),
         }
     }
 
-    pub(crate) fn on_paste(&mut self, text: &str) -> DialogOutcome {
-        let line = one_line(text);
+    pub(crate) fn on_paste(&mut self, text: &str) -> DialogResponse {
+        let line = join_lines(text);
         match self {
-            Overlay::Palette(palette) => palette.on_paste(&line),
-            Overlay::Form(form) => form.on_paste(text),
-            Overlay::Fault(form) => form.on_paste(&line),
-            Overlay::Confirm(confirm) => {
+            Dialog::Palette(palette) => palette.on_paste(&line),
+            Dialog::Form(form) => form.on_paste(text),
+            Dialog::Fault(form) => form.on_paste(&line),
+            Dialog::Confirm(confirm) => {
                 confirm.on_paste(&line);
-                DialogOutcome::stay()
+                DialogResponse::stay()
             }
-            _ => DialogOutcome::stay(),
+            _ => DialogResponse::stay(),
         }
     }
 
     /// Draws the dialog over `area`, the body between header and hints.
     pub fn draw(&self, pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
         match self {
-            Overlay::Palette(palette) => palette.draw(pen, model, view, area),
-            Overlay::Help(help) => help.draw(pen, view, area),
-            Overlay::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
-            Overlay::Form(form) => form.draw(pen, view, area),
-            Overlay::Fault(form) => form.draw(pen, area),
-            Overlay::Menu(menu) => menu.draw(pen, view, area),
-            Overlay::Confirm(confirm) => confirm.draw(pen, area),
-            Overlay::Tail(tail) => tail.draw(pen, view, area),
-            Overlay::Output(output) => output.draw(pen, area),
+            Dialog::Palette(palette) => palette.draw(pen, model, view, area),
+            Dialog::Help(help) => help.draw(pen, view, area),
+            Dialog::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
+            Dialog::Form(form) => form.draw(pen, view, area),
+            Dialog::Fault(form) => form.draw(pen, area),
+            Dialog::Menu(menu) => menu.draw(pen, view, area),
+            Dialog::Confirm(confirm) => confirm.draw(pen, area),
+            Dialog::Tail(tail) => tail.draw(pen, view, area),
+            Dialog::Output(output) => output.draw(pen, area),
         }
     }
 }
@@ -126,7 +126,7 @@ pub(crate) fn draw_dialog(
     let theme = pen.theme;
     let (width, height) = (width.min(area.width), height.min(area.height));
     let rect = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
-    pen.clear(rect, Background::Raised);
+    pen.clear(rect, BackgroundRole::Raised);
     let inside = pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     if inside.height < 2 {
@@ -147,7 +147,7 @@ fn normalize_newlines(text: &str) -> String {
 }
 
 /// Pasted text for a field of one line: a line end becomes a blank.
-fn one_line(text: &str) -> String {
+fn join_lines(text: &str) -> String {
     normalize_newlines(text).trim_end_matches('\n').replace(['\n', '\t'], " ")
 }
 
@@ -166,7 +166,7 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
     let printable: String = input.value().chars().map(printable).collect();
     let input = &Input::new(printable).with_cursor(input.cursor());
     if focused {
-        pen.set_background(Rect { x, y, width: cells, height: 1 }, Background::Selection);
+        pen.set_background(Rect { x, y, width: cells, height: 1 }, BackgroundRole::Selection);
     }
     let inner = cells.saturating_sub(1);
     let scroll = input.visual_scroll(usize::from(inner));
@@ -192,12 +192,16 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
 /// The scroll position of a text after a key, if the key scrolls; `visible_rows` lines are visible.
 pub(crate) fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
     let positions = lines.saturating_sub(visible_rows) + 1;
-    Some(ListMove::in_text(key.code)?.apply(now.min(positions - 1), positions, visible_rows.saturating_sub(1).max(1)))
+    Some(SelectionMove::from_pager_key(key.code)?.apply(
+        now.min(positions - 1),
+        positions,
+        visible_rows.saturating_sub(1).max(1),
+    ))
 }
 
 /// Moves the selection of a dialog's list. Returns whether the key does that.
 pub(crate) fn move_selection(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
-    let to = ListMove::in_dialog(key.code);
+    let to = SelectionMove::from_dialog_key(key.code);
     to.into_iter().for_each(|to| list.move_selection(to, total, 10, |_| Some(())));
     to.is_some()
 }

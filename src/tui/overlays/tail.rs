@@ -3,14 +3,14 @@
 //! Invariants: at most [`RECORDS_MAX`] records are kept. A selected record stays at its place, and new ones appear above it. A
 //! record is shown once.
 
-use super::{DialogOutcome, draw_dialog, letters_as_arrows, move_selection};
+use super::{DialogResponse, draw_dialog, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::Cmd;
-use crate::numbers::{format_clock, format_count, format_offset, plural};
+use crate::numbers::{format_count, format_offset, format_time_of_day, pluralize};
 use crate::pen::{Pen, styled, to_single_line};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_command::DisplayRecord;
 use kafkarium_observer::view::{ClusterView, TailBatch};
 use ratatui::layout::Rect;
@@ -21,7 +21,7 @@ pub const RECORDS_MAX: usize = 500;
 
 /// The state of the tail.
 #[derive(Debug, Clone, Default)]
-pub struct TailDialog {
+pub struct TopicTailDialog {
     pub topic: String,
     records: VecDeque<DisplayRecord>,
     /// They are listed from the newest. Without a selection it is shown.
@@ -31,14 +31,14 @@ pub struct TailDialog {
     problem: String,
 }
 
-impl TailDialog {
+impl TopicTailDialog {
     /// A tail without records yet.
-    pub fn new(topic: String) -> TailDialog {
-        TailDialog { topic, ..TailDialog::default() }
+    pub fn new(topic: String) -> TopicTailDialog {
+        TopicTailDialog { topic, ..TopicTailDialog::default() }
     }
 
     /// New records.
-    pub fn add(&mut self, batch: TailBatch) {
+    pub fn add_records(&mut self, batch: TailBatch) {
         self.problem = batch.problem;
         self.skipped += batch.skipped;
         self.read += batch.records.len() as u64;
@@ -57,17 +57,17 @@ impl TailDialog {
         self.list.selected.is_some()
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let key = letters_as_arrows(key);
         match key.code {
             KeyCode::Esc if self.has_selection() => self.list = ListState::default(),
-            KeyCode::Esc | KeyCode::Char('q') => return DialogOutcome::close_with(Cmd::CloseTail),
+            KeyCode::Esc | KeyCode::Char('q') => return DialogResponse::close_with(Cmd::CloseTail),
             KeyCode::End | KeyCode::Char('f' | 'g') => self.list = ListState::default(),
             KeyCode::Char('y') => {
                 let record = self.records.get(self.list.index);
                 return match record.and_then(|record| record.value.clone()) {
-                    Some(value) => DialogOutcome::stay_with(Cmd::Copy(value)),
-                    None => DialogOutcome::stay(),
+                    Some(value) => DialogResponse::stay_with(Cmd::Copy(value)),
+                    None => DialogResponse::stay(),
                 };
             }
             _ => {
@@ -78,7 +78,7 @@ impl TailDialog {
                 }
             }
         }
-        DialogOutcome::stay()
+        DialogResponse::stay()
     }
 
     /// Draws the list and the selected record.
@@ -96,7 +96,7 @@ impl TailDialog {
                 format!("{} {state}", if self.has_selection() { glyphs::HALTED } else { glyphs::ALIVE }),
                 theme.bold(ColorRole::Sync),
             ),
-            styled(format!("   {} read", plural(self.read, "record")), theme.fg(ColorRole::Dim)),
+            styled(format!("   {} read", pluralize(self.read, "record")), theme.fg(ColorRole::Dim)),
         ];
         if self.skipped > 0 {
             head.push(styled(
@@ -132,13 +132,13 @@ impl TailDialog {
         pen.text(area.x, area.y, area.width, &heading, theme.fg(ColorRole::Faint));
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.records.len());
-        pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+        pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
         let records = self.records.iter().enumerate().skip(shown.first).take(shown.count);
         for (y, (index, record)) in (area.y + 1..).zip(records) {
             if self.has_selection() && self.list.index == index {
-                pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+                pen.set_background(Rect { y, height: 1, ..area }, BackgroundRole::Selection);
             }
-            let time = format_clock(record.timestamp_ms, view.utc_offset_s, 3);
+            let time = format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3);
             let key = record.key.as_deref().unwrap_or("–");
             let key: String = key.chars().take(16).collect();
             let value = record.value.as_deref().unwrap_or("∅");
@@ -169,7 +169,7 @@ impl TailDialog {
         pen.draw_rule(area.x, area.right(), area.y, &rule, &[]);
         let mut lines = vec![
             ("key", record.key.clone().unwrap_or_else(|| "– (none)".into()), ColorRole::Client),
-            ("time", format_clock(record.timestamp_ms, view.utc_offset_s, 3), ColorRole::Text),
+            ("time", format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3), ColorRole::Text),
         ];
         for (name, value) in &record.headers {
             lines.push(("header", format!("{name} = {value}"), ColorRole::Text));
@@ -202,13 +202,13 @@ mod tests {
 
     #[test]
     fn a_selected_record_stays_selected_while_others_come() {
-        let mut tail = TailDialog::new("orders".into());
-        tail.add(batch(0..5));
+        let mut tail = TopicTailDialog::new("orders".into());
+        tail.add_records(batch(0..5));
         tail.on_key(&KeyEvent::new(KeyCode::Down, KeyModifiers::NONE));
         let selected_offset = tail.records[tail.list.index].offset;
-        tail.add(batch(5..9));
+        tail.add_records(batch(5..9));
         assert_eq!(tail.records[tail.list.index].offset, selected_offset);
-        tail.add(batch(9..2_000));
+        tail.add_records(batch(9..2_000));
         assert_eq!(tail.records.len(), RECORDS_MAX);
         assert!(tail.list.index < RECORDS_MAX);
     }

@@ -1,9 +1,9 @@
 //! Short messages at the bottom right: at most two, for six seconds. Errors stay until `Esc`.
 
 use crate::glyphs;
-use crate::headline::sentence::HeadlineLevel;
+use crate::headline::sentence::HeadlineSeverity;
 use crate::pen::{Pen, wrap};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_observer::view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
@@ -14,7 +14,7 @@ pub(crate) const DURATION_MS: u64 = 6_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Toast {
     /// Good, notice or bad.
-    pub level: HeadlineLevel,
+    pub level: HeadlineSeverity,
     /// One line.
     pub title: String,
     /// One more.
@@ -32,7 +32,7 @@ pub struct Toast {
 impl Toast {
     /// Whether its time is over at `now_ms`. Errors stay.
     pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
-        self.level != HeadlineLevel::Bad && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
+        self.level != HeadlineSeverity::Bad && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
     }
 
     /// Whether `'` has a target.
@@ -56,7 +56,7 @@ pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosi
     let mut bottom = area.bottom();
     for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {
         let lines = lines(toast, cells.saturating_sub(4));
-        let height = lines.len() as u16 + 2 + u16::from(has_keys(toast));
+        let height = lines.len() as u16 + 2 + u16::from(has_key_hints(toast));
         let Some(y) = bottom.checked_sub(height).filter(|y| *y >= area.y) else { return };
         let y = if position == ToastPosition::Top { area.y } else { y };
         draw_toast(pen, toast, &lines, Rect { x: area.right() - cells, y, width: cells, height });
@@ -64,15 +64,15 @@ pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosi
     }
 }
 
-fn has_keys(toast: &Toast) -> bool {
-    toast.has_target() || toast.level == HeadlineLevel::Bad
+fn has_key_hints(toast: &Toast) -> bool {
+    toast.has_target() || toast.level == HeadlineSeverity::Bad
 }
 
-fn level_style(level: HeadlineLevel) -> (ColorRole, &'static str) {
+fn level_style(level: HeadlineSeverity) -> (ColorRole, &'static str) {
     match level {
-        HeadlineLevel::Good => (ColorRole::Sync, glyphs::DONE),
-        HeadlineLevel::Notice | HeadlineLevel::Election => (ColorRole::Lag, glyphs::ATTENTION),
-        HeadlineLevel::Bad => (ColorRole::Dead, glyphs::DEAD),
+        HeadlineSeverity::Good => (ColorRole::Sync, glyphs::DONE),
+        HeadlineSeverity::Notice | HeadlineSeverity::Election => (ColorRole::Lag, glyphs::ATTENTION),
+        HeadlineSeverity::Bad => (ColorRole::Dead, glyphs::DEAD),
     }
 }
 
@@ -90,14 +90,14 @@ fn lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
 fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: Rect) {
     let theme = pen.theme;
     let role = level_style(toast.level).0;
-    pen.clear(area, Background::Canvas);
+    pen.clear(area, BackgroundRole::Canvas);
     let inside = pen.draw_border(area, theme.fg(role), false, &[], &[]);
     let cells = area.width.saturating_sub(4);
     for (y, (line, strong)) in (inside.y..).zip(lines) {
         let style = if *strong { theme.bold(role) } else { theme.fg(ColorRole::Text) };
         pen.text(inside.x + 1, y, cells, line, style);
     }
-    if has_keys(toast) {
+    if has_key_hints(toast) {
         let mut pieces = Vec::new();
         if toast.has_target() {
             pieces.extend(theme.key_hint("'", " go there   "));

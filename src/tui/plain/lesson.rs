@@ -7,7 +7,7 @@
 
 use super::replace_symbols;
 use crate::screens::learn::text::choice_letter;
-use kafkarium_observer::lesson_model::{Paragraph, QuizQuestion, ShownPart};
+use kafkarium_observer::lesson_model::{Paragraph, QuizQuestion, ShownLessonPart};
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -47,18 +47,18 @@ pub fn wrap_options<'a>(width: usize) -> Options<'a> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
 }
 
-fn fill_text(text: &str) -> String {
+fn wrap_plain_text(text: &str) -> String {
     textwrap::fill(&replace_symbols(&remove_visual_references(text)), wrap_options(WIDTH))
 }
 
 /// A passage as text, with an empty line after each paragraph.
-pub fn format_passage(passage: &ShownPart) -> String {
+pub fn format_lesson_part(passage: &ShownLessonPart) -> String {
     match passage {
-        ShownPart::Scene(title) => format!("\n## {title}\n"),
-        ShownPart::Text(paragraph) => format_paragraph(paragraph),
-        ShownPart::Command { line, output } if output.is_empty() => format!("  $ {}", line.text),
-        ShownPart::Command { line, output } => format!("  $ {}\n{}", line.text, textwrap::indent(output, "  ")),
-        ShownPart::Question(question) => format_question(question),
+        ShownLessonPart::LessonScene(title) => format!("\n## {title}\n"),
+        ShownLessonPart::Text(paragraph) => format_paragraph(paragraph),
+        ShownLessonPart::Command { line, output } if output.is_empty() => format!("  $ {}", line.text),
+        ShownLessonPart::Command { line, output } => format!("  $ {}\n{}", line.text, textwrap::indent(output, "  ")),
+        ShownLessonPart::Question(question) => format_question(question),
     }
 }
 
@@ -73,7 +73,7 @@ fn format_paragraph(paragraph: &Paragraph) -> String {
 }
 
 fn format_question(question: &QuizQuestion) -> String {
-    let mut text = format!("{}\n", fill_text(&question.text));
+    let mut text = format!("{}\n", wrap_plain_text(&question.text));
     for (index, choice) in question.choices.iter().enumerate() {
         writeln!(text, "  {}: {}", choice_letter(index), replace_symbols(&choice.text))
             .expect("a string takes everything");
@@ -101,11 +101,11 @@ pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
     let wrong = chosen.filter(|chosen| *chosen != right).and_then(|chosen| question.choices.get(chosen));
     if let Some(choice) = wrong {
         paragraphs.push("Not quite.".to_owned());
-        paragraphs.push(fill_text(&choice.explanation));
+        paragraphs.push(wrap_plain_text(&choice.explanation));
     }
     let begins = if chosen == Some(right) { "Right" } else { "The answer is" };
-    paragraphs.push(fill_text(&format!("{begins} {}: {}", choice_letter(right), question.choices[right].text)));
-    paragraphs.push(fill_text(&question.choices[right].explanation));
+    paragraphs.push(wrap_plain_text(&format!("{begins} {}: {}", choice_letter(right), question.choices[right].text)));
+    paragraphs.push(wrap_plain_text(&question.choices[right].explanation));
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     format!("{}\n", paragraphs.join("\n\n"))
 }
@@ -114,7 +114,7 @@ pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
 mod tests {
     use super::*;
     use kafkarium_lessons::lessons;
-    use kafkarium_observer::lesson_model::{QuizChoice, ScenePart};
+    use kafkarium_observer::lesson_model::{LessonPart, QuizChoice};
 
     fn question() -> QuizQuestion {
         let choice = |text: &str, is_right, sentence: &str| QuizChoice {
@@ -155,7 +155,7 @@ mod tests {
     fn no_sentence_of_a_lesson_is_lost() {
         let texts = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| &scene.parts);
         let paragraphs = texts.filter_map(|part| match part {
-            ScenePart::Text(paragraph) => Some(paragraph.text()),
+            LessonPart::Text(paragraph) => Some(paragraph.text()),
             _ => None,
         });
         for text in paragraphs {

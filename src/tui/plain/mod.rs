@@ -1,39 +1,39 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
-//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`ChangeReporter::summary`]), then a line for each change
-//! ([`ChangeReporter::changes`]). `terminal::session` is the loop around it.
+//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainTextReporter::summary_lines`]), then a line for each change
+//! ([`PlainTextReporter::change_lines`]). `terminal::session` is the loop around it.
 //!
 //! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
-//! at once, then `LINES_A_SECOND`; omitted lines are counted.
+//! at once, then `LINES_PER_SECOND`; omitted lines are counted.
 //!
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
 pub mod lesson;
 pub mod sentences;
 
-use super::headline::sentence::HeadlineLevel;
+use super::headline::sentence::HeadlineSeverity;
 use super::headline::{self};
-use super::numbers::{format_count, format_event_time, format_time, plural};
-use kafkarium_observer::view::{ClockMode, ClusterView, EventKind, LedgerView, TimelineEvent};
+use super::numbers::{format_count, format_event_time, format_time, pluralize};
+use kafkarium_observer::view::{ClockMode, ClusterView, LedgerView, TimelineEvent, TimelineEventKind};
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
 pub(crate) const BURST: u64 = 24;
 /// The most lines of changes per second after that.
-pub(crate) const LINES_A_SECOND: u64 = 6;
+pub(crate) const LINES_PER_SECOND: u64 = 6;
 /// The most changes of one kind that are listed at once; the others are counted.
 const SAME_KIND_MAX: usize = 4;
 
 /// Turns snapshots into lines.
 #[derive(Debug, Clone, Default)]
-pub struct ChangeReporter {
+pub struct PlainTextReporter {
     /// The newest event that was printed.
     last_event: Option<u64>,
     at_ms: u64,
     chip: String,
     clock: ClockMode,
     ledger_counts: Option<LedgerCounts>,
-    limiter: RateLimiter,
+    limiter: LineRateLimiter,
     /// The number of changes above the limit.
     suppressed: u64,
 }
@@ -45,9 +45,9 @@ fn ledger_counts(ledger: &LedgerView) -> LedgerCounts {
     (ledger.lost, ledger.duplicated, ledger.reordered, ledger.unknown_since_ms.is_some())
 }
 
-impl ChangeReporter {
+impl PlainTextReporter {
     /// Describes the cluster. Later calls of `changes` start from this state.
-    pub fn summary(&mut self, view: &ClusterView) -> Vec<String> {
+    pub fn summary_lines(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
         self.last_event = Some(newest_event_id(view));
         (self.at_ms, self.clock, self.chip) = (view.at_ms, view.clock, headline.chip);
@@ -59,31 +59,31 @@ impl ChangeReporter {
     }
 
     /// The changes since the last view. `now_ms` is real time since the start, for the limit of the rate.
-    pub fn changes(&mut self, view: &ClusterView, now_ms: u64) -> Vec<String> {
+    pub fn change_lines(&mut self, view: &ClusterView, now_ms: u64) -> Vec<String> {
         let mut changes = Vec::new();
         let is_rewound = view.at_ms < self.at_ms;
         if is_rewound {
             changes.push((view.at_ms, "Time has gone back to this moment.".to_owned()));
             self.last_event = Some(newest_event_id(view));
         }
-        changes.extend(self.clock_change(view, is_rewound));
-        changes.extend(self.new_events(view));
-        changes.extend(self.headline_change(view));
-        changes.extend(self.ledger_change(view));
+        changes.extend(self.clock_change_line(view, is_rewound));
+        changes.extend(self.new_event_lines(view));
+        changes.extend(self.headline_change_line(view));
+        changes.extend(self.ledger_change_line(view));
         self.at_ms = view.at_ms;
         self.limiter.refill(now_ms);
         let mut lines = Vec::new();
         if self.suppressed > 0 && self.limiter.try_acquire() {
             let suppressed = std::mem::take(&mut self.suppressed);
-            lines.push(log_line(
+            lines.push(format_log_line(
                 view,
                 view.at_ms,
-                &format!("{} happened too fast to list.", plural(suppressed, "more change")),
+                &format!("{} happened too fast to list.", pluralize(suppressed, "more change")),
             ));
         }
         for (at_ms, change) in changes {
             if self.limiter.try_acquire() {
-                lines.push(log_line(view, at_ms, &change));
+                lines.push(format_log_line(view, at_ms, &change));
             } else {
                 self.suppressed += 1;
             }
@@ -96,7 +96,7 @@ impl ChangeReporter {
         self.suppressed > 0
     }
 
-    fn clock_change(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
+    fn clock_change_line(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
         let was = std::mem::replace(&mut self.clock, view.clock);
         let text = match (was, view.clock) {
             (ClockMode::Live { .. }, ClockMode::Live { .. }) => return None,
@@ -110,10 +110,10 @@ impl ChangeReporter {
     }
 
     /// The new events of the timeline. Of many of one kind, a few are listed and the others counted.
-    fn new_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
+    fn new_event_lines(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
         let last_event = self.last_event.unwrap_or(0);
         let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_event).collect();
-        let mut of_kind: BTreeMap<EventKind, Vec<&TimelineEvent>> = BTreeMap::new();
+        let mut of_kind: BTreeMap<TimelineEventKind, Vec<&TimelineEvent>> = BTreeMap::new();
         for event in &new {
             of_kind.entry(event.kind).or_default().push(event);
         }
@@ -122,7 +122,7 @@ impl ChangeReporter {
             if same_kind.len() > SAME_KIND_MAX {
                 let last_ms = same_kind.iter().map(|event| event.at_ms).max().unwrap_or(view.at_ms);
                 let more = format_count((same_kind.len() - SAME_KIND_MAX) as u64);
-                counts.push((last_ms, format!("And {more} more like it: {}.", kind_text(kind))));
+                counts.push((last_ms, format!("And {more} more like it: {}.", event_kind_label(kind))));
                 // The user's topics come before Kafka's own.
                 same_kind.sort_by_key(|event| event.text.starts_with("__"));
                 same_kind.truncate(SAME_KIND_MAX);
@@ -146,7 +146,7 @@ impl ChangeReporter {
         lines
     }
 
-    fn headline_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
+    fn headline_change_line(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let headline = headline::cluster_headline(view);
         if headline.chip == self.chip {
             return None;
@@ -154,7 +154,7 @@ impl ChangeReporter {
         self.chip.clone_from(&headline.chip);
         // When all is well again, the verdict on the records is added.
         let ledger_text = match (headline.level, &view.ledger) {
-            (HeadlineLevel::Good, Some(ledger)) if ledger.acked > 0 => {
+            (HeadlineSeverity::Good, Some(ledger)) if ledger.acked > 0 => {
                 format!(" {}", sentences::describe_ledger(ledger))
             }
             _ => String::new(),
@@ -162,7 +162,7 @@ impl ChangeReporter {
         Some((view.at_ms, format!("{}: {}{ledger_text}", headline.chip, to_sentence(&headline.to_text()))))
     }
 
-    fn ledger_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
+    fn ledger_change_line(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let ledger = view.ledger.as_ref()?;
         let new = ledger_counts(ledger);
         let old = self.ledger_counts.replace(new)?;
@@ -175,7 +175,7 @@ fn newest_event_id(view: &ClusterView) -> u64 {
 }
 
 /// A line of the log: the time, then the event.
-fn log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
+fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
     replace_symbols(&format!("{}: {what}", format_time(view, at_ms, 1)))
 }
 
@@ -217,56 +217,56 @@ pub fn replace_symbols(text: &str) -> String {
     out
 }
 
-fn kind_text(kind: EventKind) -> &'static str {
+fn event_kind_label(kind: TimelineEventKind) -> &'static str {
     match kind {
-        EventKind::BrokerDied => "brokers died",
-        EventKind::BrokerStopped => "brokers stopped",
-        EventKind::BrokerStarting => "brokers start",
-        EventKind::BrokerUp => "brokers are up",
-        EventKind::Suspended => "brokers were suspended",
-        EventKind::Resumed => "brokers resumed",
-        EventKind::Fenced => "brokers were fenced",
-        EventKind::LinkCut | EventKind::LinkSlow | EventKind::LinkLossy => "links have a fault",
-        EventKind::DiskSlow | EventKind::DiskFault => "disks have a fault",
-        EventKind::Healed => "faults ended",
-        EventKind::LeaderElected => "partitions have a new leader",
-        EventKind::LeaderLost => "partitions have no leader",
-        EventKind::ControllerElected => "new controllers",
-        EventKind::ControllerLost => "times without a controller",
-        EventKind::CandidateStands => "brokers were candidates for controller",
-        EventKind::IsrShrunk => "in-sync replicas left",
-        EventKind::IsrExpanded => "replicas came back in sync",
-        EventKind::HighWatermarkStalled => "high watermarks stalled",
-        EventKind::Truncated => "replicas truncated their logs",
-        EventKind::RecordsLost => "partitions lost records",
-        EventKind::RuleBroken => "rules were broken",
-        EventKind::TopicChanged => "topics changed",
-        EventKind::ConfigChanged => "settings changed",
-        EventKind::GroupRebalances => "groups rebalance",
-        EventKind::GroupStable => "groups are stable",
-        EventKind::Throttled => "clients are throttled",
-        EventKind::Clock => "changes of the clock",
-        EventKind::Access => "clients are refused",
-        EventKind::Mark => "marks",
+        TimelineEventKind::BrokerDied => "brokers died",
+        TimelineEventKind::BrokerStopped => "brokers stopped",
+        TimelineEventKind::BrokerStarting => "brokers start",
+        TimelineEventKind::BrokerUp => "brokers are up",
+        TimelineEventKind::Suspended => "brokers were suspended",
+        TimelineEventKind::Resumed => "brokers resumed",
+        TimelineEventKind::Fenced => "brokers were fenced",
+        TimelineEventKind::LinkCut | TimelineEventKind::LinkSlow | TimelineEventKind::LinkLossy => "links have a fault",
+        TimelineEventKind::DiskSlow | TimelineEventKind::DiskFault => "disks have a fault",
+        TimelineEventKind::Healed => "faults ended",
+        TimelineEventKind::LeaderElected => "partitions have a new leader",
+        TimelineEventKind::LeaderLost => "partitions have no leader",
+        TimelineEventKind::ControllerElected => "new controllers",
+        TimelineEventKind::ControllerLost => "times without a controller",
+        TimelineEventKind::CandidateStands => "brokers were candidates for controller",
+        TimelineEventKind::IsrShrunk => "in-sync replicas left",
+        TimelineEventKind::IsrExpanded => "replicas came back in sync",
+        TimelineEventKind::HighWatermarkStalled => "high watermarks stalled",
+        TimelineEventKind::Truncated => "replicas truncated their logs",
+        TimelineEventKind::RecordsLost => "partitions lost records",
+        TimelineEventKind::RuleBroken => "rules were broken",
+        TimelineEventKind::TopicChanged => "topics changed",
+        TimelineEventKind::ConfigChanged => "settings changed",
+        TimelineEventKind::GroupRebalances => "groups rebalance",
+        TimelineEventKind::GroupStable => "groups are stable",
+        TimelineEventKind::Throttled => "clients are throttled",
+        TimelineEventKind::Clock => "changes of the clock",
+        TimelineEventKind::Access => "clients are refused",
+        TimelineEventKind::Mark => "marks",
     }
 }
 
 /// A token bucket that limits the rate of printed lines. It counts thousandths of a line.
 #[derive(Debug, Clone)]
-struct RateLimiter {
+struct LineRateLimiter {
     thousandths: u64,
     at_ms: u64,
 }
 
-impl Default for RateLimiter {
-    fn default() -> RateLimiter {
-        RateLimiter { thousandths: BURST * 1_000, at_ms: 0 }
+impl Default for LineRateLimiter {
+    fn default() -> LineRateLimiter {
+        LineRateLimiter { thousandths: BURST * 1_000, at_ms: 0 }
     }
 }
 
-impl RateLimiter {
+impl LineRateLimiter {
     fn refill(&mut self, now_ms: u64) {
-        let earned = now_ms.saturating_sub(self.at_ms).saturating_mul(LINES_A_SECOND);
+        let earned = now_ms.saturating_sub(self.at_ms).saturating_mul(LINES_PER_SECOND);
         self.thousandths = self.thousandths.saturating_add(earned).min(BURST * 1_000);
         self.at_ms = self.at_ms.max(now_ms);
     }

@@ -3,16 +3,16 @@
 //!
 //! Invariants: pure functions with one sentence per line. Lists are bounded, and name the number of omitted items.
 //!
-//! Not here: changes ([`super::ChangeReporter`]).
+//! Not here: changes ([`super::PlainTextReporter`]).
 
 use super::super::headline;
-use super::super::numbers::{UNKNOWN, format_count, format_offset, format_span, format_time, plural};
+use super::super::numbers::{UNKNOWN, format_count, format_duration, format_offset, format_time, pluralize};
 use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, CommandOutcome};
-use kafkarium_observer::rules::NAMES;
+use kafkarium_observer::rules::RULE_NAMES;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, MissingData,
-    PartitionRow, QuorumRole, SqlCell, SqlResult,
+    BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, PartitionRow,
+    QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
 };
 use std::fmt::Write;
 
@@ -21,7 +21,7 @@ const ROWS_MAX: usize = 100;
 
 /// The name of the cluster, and how clients connect to it.
 pub fn describe_cluster(view: &ClusterView) -> Vec<String> {
-    let brokers = plural(view.brokers.len() as u64, "broker");
+    let brokers = pluralize(view.brokers.len() as u64, "broker");
     let mut lines = vec![match view.host.world {
         Some(world) => format!("Kafkarium: a simulated cluster of {brokers}, seed {}.", world.seed),
         None if view.host.attached.as_ref().is_some_and(|attached| attached.may_change) => {
@@ -48,27 +48,27 @@ pub fn describe_status(view: &ClusterView) -> Vec<String> {
     lines.extend(view.faults.iter().map(|fault| format!("Fault: {}. {} ends it.", fault.text, fault.undo)));
     lines.extend(view.ledger.as_ref().map(describe_ledger));
     match &view.host.attached {
-        None => lines.push(describe_rules(view)),
-        Some(attached) => lines.extend(attached.missing.iter().map(describe_missing)),
+        None => lines.push(describe_invariants(view)),
+        Some(attached) => lines.extend(attached.missing.iter().map(describe_missing_data)),
     }
     lines
 }
 
 /// The missing data, and how to get it.
-pub(crate) fn describe_missing(missing: &MissingData) -> String {
+pub(crate) fn describe_missing_data(missing: &UnavailableClusterData) -> String {
     let remedy = if missing.remedy.is_empty() { String::new() } else { format!(". {}", missing.remedy) };
     format!("Not seen: {}, {}{remedy}.", missing.kind.label(), missing.reason)
 }
 
 /// The verdict on the cluster itself.
-fn describe_rules(view: &ClusterView) -> String {
+fn describe_invariants(view: &ClusterView) -> String {
     match (&view.verdict.broken, view.verdict.unknown_since_ms) {
         (Some(broken), _) => format!("Rules: {} is broken: {}.", broken.rule, broken.what),
         (None, Some(since)) => {
-            let ago = format_span(view.at_ms.saturating_sub(since));
+            let ago = format_duration(view.at_ms.saturating_sub(since));
             format!("Rules: unknown since {ago} ago, when something was missed.")
         }
-        (None, None) => format!("Rules: {} hold.", NAMES.join(", ")),
+        (None, None) => format!("Rules: {} hold.", RULE_NAMES.join(", ")),
     }
 }
 
@@ -86,12 +86,12 @@ fn summarize_partitions(view: &ClusterView) -> Option<String> {
         .map(|(number, what)| format!("{} {what}", format_count(u64::from(*number))))
         .collect();
     (totals.partitions > 0)
-        .then(|| format!("{}: {}.", plural(u64::from(totals.partitions), "partition"), parts.join(", ")))
+        .then(|| format!("{}: {}.", pluralize(u64::from(totals.partitions), "partition"), parts.join(", ")))
 }
 
 /// One broker: its state, since when, and its partitions.
 pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
-    let span = format_span(view.at_ms.saturating_sub(card.since_ms));
+    let span = format_duration(view.at_ms.saturating_sub(card.since_ms));
     let state = match &card.state {
         BrokerState::Running => "running".to_owned(),
         BrokerState::Starting => format!("starting for {span}"),
@@ -105,13 +105,13 @@ pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
         BrokerState::Silent { reason } => format!("no answer for {span} ({reason})"),
     };
     let mut line = format!("Broker {}: {state}", card.id);
-    if card.quorum == QuorumRole::Controller && card.state.is_responsive() {
+    if card.quorum == QuorumRoleView::Controller && card.state.is_responsive() {
         line.push_str(", the controller");
     }
     if let Some(rack) = &card.rack {
         let _ = write!(line, ", in rack {rack}");
     }
-    let (leads, of) = (format_count(u64::from(card.leaders)), plural(u64::from(card.replicas), "replica"));
+    let (leads, of) = (format_count(u64::from(card.leaders)), pluralize(u64::from(card.replicas), "replica"));
     let _ = write!(line, ", leads {leads} of its {of}.");
     line
 }
@@ -148,7 +148,7 @@ pub fn describe_partitions(view: &ClusterView) -> Vec<String> {
 
 fn describe_partition(row: &PartitionRow) -> String {
     if row.folded.partitions > 0 {
-        return format!("{}: {}.", row.name, mark::format_folded(row.folded));
+        return format!("{}: {}.", row.name, mark::format_folded_topic(row.folded));
     }
     let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     let ids = |brokers: &[kafkarium_observer::view::BrokerId]| {
@@ -166,7 +166,7 @@ fn describe_partition(row: &PartitionRow) -> String {
         number(row.log_end())
     );
     for replica in row.replicas.iter().filter(|replica| replica.behind > 0 && !replica.in_isr) {
-        let _ = write!(line, ", broker {} has a lag of {}", replica.broker, plural(replica.behind, "record"));
+        let _ = write!(line, ", broker {} has a lag of {}", replica.broker, pluralize(replica.behind, "record"));
     }
     if !row.reason.is_empty() {
         let _ = write!(line, ", {}", row.reason);
@@ -188,9 +188,10 @@ pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
     };
     let group = |row: &kafkarium_observer::view::GroupRow| {
         let unknown = if row.is_lag_awaited { "lag not known yet" } else { "lag unknown" };
-        let lag = row.lag.map_or_else(|| unknown.to_owned(), |lag| format!("lag {}", plural(lag, "record")));
+        let lag = row.lag.map_or_else(|| unknown.to_owned(), |lag| format!("lag {}", pluralize(lag, "record")));
         let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };
-        let members = row.members.map_or_else(|| "members unknown".to_owned(), |count| plural(count as u64, "member"));
+        let members =
+            row.members.map_or_else(|| "members unknown".to_owned(), |count| pluralize(count as u64, "member"));
         format!("{}: {doing}, {members}, {lag}.", row.name)
     };
     let mut lines: Vec<String> = groups.rows.iter().map(group).collect();
@@ -202,8 +203,8 @@ pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
     }
     lines.extend(groups.transactions.iter().filter_map(|row| {
         let open = row.open.filter(|open| !open.is_ending)?;
-        let partitions = plural(open.partitions as u64, "partition");
-        Some(format!("{} has had a transaction open for {}, in {partitions}.", row.id, format_span(open.for_ms)))
+        let partitions = pluralize(open.partitions as u64, "partition");
+        Some(format!("{} has had a transaction open for {}, in {partitions}.", row.id, format_duration(open.for_ms)))
     }));
     lines
 }
@@ -216,7 +217,7 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>)
         lines.push("Earlier causes are no longer kept.".to_owned());
     }
     lines.extend(explanation.steps.iter().map(|step| match step.expected {
-        true => format!("In {}: {}", format_span(step.at_ms.saturating_sub(view.at_ms)), step.text),
+        true => format!("In {}: {}", format_duration(step.at_ms.saturating_sub(view.at_ms)), step.text),
         false => format!("{}: {}", format_time(view, step.at_ms, 1), step.text),
     }));
     lines
@@ -230,9 +231,9 @@ pub fn format_reply(reply: &CommandReply) -> Vec<String> {
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
             Some(summary).filter(|summary| !summary.is_empty()).into_iter().chain(output.iter().cloned()).collect()
         }
-        CommandOutcome::Failed { reason, next } => {
-            let next = Some(next.clone()).filter(|next| !next.is_empty());
-            std::iter::once(format!("Failed: {reason}")).chain(next).collect()
+        CommandOutcome::Failed { reason, hint } => {
+            let hint = Some(hint.clone()).filter(|hint| !hint.is_empty());
+            std::iter::once(format!("Failed: {reason}")).chain(hint).collect()
         }
     }
 }
@@ -272,7 +273,7 @@ pub fn format_help(commands: &[CommandDoc], about: &str) -> Vec<String> {
         [] => vec![format!("There is no command {about}. help lists them all.")],
         [doc] => {
             let mut lines = vec![doc.usage.clone()];
-            lines.extend(doc.long.lines().filter(|line| !line.is_empty()).map(str::to_owned));
+            lines.extend(doc.description.lines().filter(|line| !line.is_empty()).map(str::to_owned));
             lines.extend(doc.arguments.iter().map(|argument| format!("{}: {}", argument.name, argument.help)));
             lines.push(format!("For example: {}", doc.example));
             lines

@@ -3,7 +3,7 @@
 use super::*;
 use kafkarium_observer::view::{BrokerId, ClusterView, SimulationInfo};
 
-fn view(at_ms: u64, events: &[(u64, EventKind, &str)]) -> ClusterView {
+fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
     let mut view = ClusterView { at_ms, ..ClusterView::default() };
     view.host.world = Some(SimulationInfo { seed: 7, branch: 1, steps: 0, is_past: false });
     view.health.no_topics = true;
@@ -26,41 +26,48 @@ fn view(at_ms: u64, events: &[(u64, EventKind, &str)]) -> ClusterView {
 
 #[test]
 fn an_event_is_printed_once_with_its_time() {
-    let mut reporter = ChangeReporter::default();
-    reporter.summary(&view(1_000, &[(1, EventKind::BrokerUp, "broker 1 is up")]));
-    let events = [(1, EventKind::BrokerUp, "broker 1 is up"), (2, EventKind::IsrShrunk, "orders-0 ISR 1,2 → 1")];
+    let mut reporter = PlainTextReporter::default();
+    reporter.summary_lines(&view(1_000, &[(1, TimelineEventKind::BrokerUp, "broker 1 is up")]));
+    let events =
+        [(1, TimelineEventKind::BrokerUp, "broker 1 is up"), (2, TimelineEventKind::IsrShrunk, "orders-0 ISR 1,2 → 1")];
     let next = view(4_210, &events);
-    assert_eq!(reporter.changes(&next, 0), ["T 4.2 s: orders-0 ISR 1,2 to 1."]);
-    assert_eq!(reporter.changes(&next, 250), [""; 0]);
+    assert_eq!(reporter.change_lines(&next, 0), ["T 4.2 s: orders-0 ISR 1,2 to 1."]);
+    assert_eq!(reporter.change_lines(&next, 250), [""; 0]);
 }
 
 #[test]
 fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
-    let mut reporter = ChangeReporter::default();
-    reporter.summary(&view(0, &[]));
+    let mut reporter = PlainTextReporter::default();
+    reporter.summary_lines(&view(0, &[]));
     let names: Vec<String> = (0..100).map(|number| format!("orders-{number} led by 2, epoch 3")).collect();
-    let events: Vec<_> = (1..).zip(&names).map(|(id, text)| (id, EventKind::LeaderElected, &text[..])).collect();
-    let lines = reporter.changes(&view(500, &events), 0);
+    let events: Vec<_> =
+        (1..).zip(&names).map(|(id, text)| (id, TimelineEventKind::LeaderElected, &text[..])).collect();
+    let lines = reporter.change_lines(&view(500, &events), 0);
     assert_eq!(lines.len(), SAME_KIND_MAX + 1, "{lines:?}");
     assert_eq!(lines[SAME_KIND_MAX], "T 0.5 s: And 96 more like it: partitions have a new leader.");
 }
 
 #[test]
-fn however_much_happens_the_rate_is_bounded_and_the_rest_is_counted() {
-    let mut reporter = ChangeReporter::default();
-    reporter.summary(&view(0, &[]));
-    let kinds =
-        [EventKind::BrokerDied, EventKind::BrokerUp, EventKind::Fenced, EventKind::LeaderElected, EventKind::IsrShrunk];
+fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
+    let mut reporter = PlainTextReporter::default();
+    reporter.summary_lines(&view(0, &[]));
+    let kinds = [
+        TimelineEventKind::BrokerDied,
+        TimelineEventKind::BrokerUp,
+        TimelineEventKind::Fenced,
+        TimelineEventKind::LeaderElected,
+        TimelineEventKind::IsrShrunk,
+    ];
     let (mut lines, mut reported, mut happened) = (Vec::new(), 0, 0);
     for poll in 1..=40_u64 {
         let events: Vec<_> = (0..).zip(kinds).map(|(index, kind)| (poll * 10 + index, kind, "something")).collect();
         happened += events.len() as u64;
-        lines.extend(reporter.changes(&view(poll * 250, &events), poll * 250));
+        lines.extend(reporter.change_lines(&view(poll * 250, &events), poll * 250));
     }
-    assert!(lines.len() as u64 <= BURST + 10 * LINES_A_SECOND, "{} lines", lines.len());
+    assert!(lines.len() as u64 <= BURST + 10 * LINES_PER_SECOND, "{} lines", lines.len());
     // Once it is quiet, every change was printed or counted.
     let quiet = view(20_000, &[]);
-    lines.extend(reporter.changes(&quiet, 20_000));
+    lines.extend(reporter.change_lines(&quiet, 20_000));
     assert!(!reporter.has_suppressed());
     for line in &lines {
         let counted = line.strip_suffix(" happened too fast to list.");
@@ -72,24 +79,24 @@ fn however_much_happens_the_rate_is_bounded_and_the_rest_is_counted() {
 
 #[test]
 fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
-    let mut reporter = ChangeReporter::default();
-    reporter.summary(&view(1_000, &[]));
-    let died = [(3, EventKind::BrokerDied, "kill −9 broker 1")];
-    assert_eq!(reporter.changes(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
-    assert_eq!(reporter.changes(&view(1_500, &[]), 250), ["T 1.5 s: Time has gone back to this moment."]);
-    assert_eq!(reporter.changes(&view(2_000, &died), 500), ["T 2.0 s: Kill -9 broker 1."]);
+    let mut reporter = PlainTextReporter::default();
+    reporter.summary_lines(&view(1_000, &[]));
+    let died = [(3, TimelineEventKind::BrokerDied, "kill −9 broker 1")];
+    assert_eq!(reporter.change_lines(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
+    assert_eq!(reporter.change_lines(&view(1_500, &[]), 250), ["T 1.5 s: Time has gone back to this moment."]);
+    assert_eq!(reporter.change_lines(&view(2_000, &died), 500), ["T 2.0 s: Kill -9 broker 1."]);
 }
 
 #[test]
 fn a_change_of_the_ledger_is_printed() {
-    let mut reporter = ChangeReporter::default();
+    let mut reporter = PlainTextReporter::default();
     let with = |lost, at_ms| {
         let ledger = LedgerView { acked: 10_000, readable: 9_990, lost, ..LedgerView::default() };
         ClusterView { ledger: Some(ledger), ..view(at_ms, &[]) }
     };
-    reporter.summary(&with(0, 1_000));
-    assert_eq!(reporter.changes(&with(0, 2_000), 0), [""; 0]);
-    let reported = reporter.changes(&with(3, 3_000), 0);
+    reporter.summary_lines(&with(0, 1_000));
+    assert_eq!(reporter.change_lines(&with(0, 2_000), 0), [""; 0]);
+    let reported = reporter.change_lines(&with(3, 3_000), 0);
     assert_eq!(reported, ["T 3.0 s: Records: 10.0k acknowledged, 9,990 readable, 3 lost, 0 duplicated, 0 reordered."]);
 }
 

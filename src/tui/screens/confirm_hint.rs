@@ -1,40 +1,40 @@
 //! The hint row while a key waits for its second press.
 
-use crate::model::PendingConfirm;
+use crate::model::PendingKeyConfirm;
 use crate::pen::{Pen, styled, truncate_words, width};
 use crate::theme::ColorRole;
 use crate::{keymap, overlays};
-use kafkarium_observer::view::Severity;
+use kafkarium_observer::view::EffectSeverity;
 
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`
-pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, armed: &PendingConfirm, x: u16, until: u16, y: u16) {
+pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, x: u16, until: u16, y: u16) {
     let theme = pen.theme;
-    let line = &armed.forecast.line;
+    let line = &pending.forecast.line;
     let verb = line.split(' ').next().unwrap_or_default();
     let key = keymap::key_for_command(verb).unwrap_or("");
-    let (severity, text) = match &armed.forecast.consequence {
+    let (severity, text) = match &pending.forecast.effect {
         Some(consequence) => (consequence.severity, consequence.text.as_str()),
-        None => (Severity::Harmless, ""),
+        None => (EffectSeverity::Harmless, ""),
     };
     let (role, glyph) = overlays::palette::severity_style(severity);
-    let undo = match (&armed.forecast.undo, severity) {
-        (_, Severity::Refused) | (None, _) => String::new(),
+    let undo = match (&pending.forecast.undo, severity) {
+        (_, EffectSeverity::Refused) | (None, _) => String::new(),
         (Some(_), _) => "  u undoes it".to_string(),
     };
     let warning = if text.is_empty() { String::new() } else { format!("{glyph} {text}") };
     // Nothing has happened yet: the next press does it, unless it is refused.
-    let (press, to) = if severity == Severity::Refused { ("", "") } else { ("press ", " to") };
+    let (press, to) = if severity == EffectSeverity::Refused { ("", "") } else { ("press ", " to") };
     let act = format!("{to} {line}  ");
     let fits = x + width(press) + width(key) + width(&act) + width(&warning) <= until;
     let head = [
         styled(if fits { press } else { "" }, theme.fg(ColorRole::Dim)),
-        styled(key, theme.chip(ColorRole::Focus)),
+        styled(key, theme.badge(ColorRole::Focus)),
         styled(act, theme.bold(ColorRole::Text)),
     ];
     let mut at = pen.styled_text(x, y, until.saturating_sub(x), &head);
     let available = until.saturating_sub(at);
     at = pen.text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
-    if armed.branches && severity != Severity::Refused {
+    if pending.branches && severity != EffectSeverity::Refused {
         at = pen.text(at, y, until.saturating_sub(at), "  begins another line of history", theme.fg(ColorRole::Lead));
     }
     if at + width(&undo) <= until {

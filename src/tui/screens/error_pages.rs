@@ -7,7 +7,7 @@ use ratatui::layout::Rect;
 
 /// A port in use, and the alternatives.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PortInUse {
+pub struct PortInUsePage {
     pub port: u16,
     /// The process that listens there, if known: `java (pid 4121), probably another Kafka`.
     pub holder: Option<String>,
@@ -17,7 +17,7 @@ pub struct PortInUse {
 
 /// The user's choice on the page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PortChoice {
+pub enum PortInUseChoice {
     /// Start on the free range, from this port.
     UseFrom(u16),
     /// Try the same ports again.
@@ -29,14 +29,14 @@ pub enum PortChoice {
 pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
     let theme = pen.theme;
     let now = format!("{} × {}", area.width, area.height);
-    let least = format!("{} × {}", MIN_SIZE.0, MIN_SIZE.1);
+    let min_size = format!("{} × {}", MIN_SIZE.0, MIN_SIZE.1);
     let mut lines = vec![
         vec![styled("Too small to draw the cluster", theme.bold(ColorRole::Text))],
         vec![
             styled("now ", theme.fg(ColorRole::Dim)),
             styled(now, theme.bold(ColorRole::Lag)),
             styled("   needs ", theme.fg(ColorRole::Dim)),
-            styled(least, theme.bold(ColorRole::Text)),
+            styled(min_size, theme.bold(ColorRole::Text)),
         ],
         vec![styled("The cluster keeps running.", theme.fg(ColorRole::Dim))],
         vec![styled("q", theme.bold(ColorRole::Focus)), styled(" quit", theme.fg(ColorRole::Dim))],
@@ -48,13 +48,13 @@ pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
     let height = lines.len() as u16 * spread - (spread - 1);
     let mut y = area.y + area.height.saturating_sub(height) / 2;
     for line in &lines {
-        pen.centred(area, y, line);
+        pen.text_centered(area, y, line);
         y += spread;
     }
 }
 
 /// Draws the page for a port in use.
-pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUse) {
+pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUsePage) {
     let theme = pen.theme;
     let x = area.x + 3.min(area.width / 10);
     let cells = area.right().saturating_sub(x + 1);
@@ -64,7 +64,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUse) {
         y,
         cells,
         &[
-            styled(" CANNOT START ", theme.chip(ColorRole::Dead)),
+            styled(" CANNOT START ", theme.badge(ColorRole::Dead)),
             styled(format!(" Port {} is taken by another program.", page.port), theme.bold(ColorRole::Text)),
         ],
     );
@@ -88,7 +88,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUse) {
     choices.push(("r", "try again".into(), String::new()));
     choices.push(("q", "quit".into(), String::new()));
     for (key, what, command) in choices {
-        let at = pen.text(x, y, 3, &format!(" {key} "), theme.chip(ColorRole::Focus));
+        let at = pen.text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
         let at = pen.text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
         pen.text(at + 4, y, area.right().saturating_sub(at + 4), &command, theme.fg(ColorRole::Dim));
         y += 1;

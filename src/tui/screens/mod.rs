@@ -22,22 +22,22 @@ pub mod records;
 pub(crate) mod topics;
 pub(crate) mod wire;
 
-use super::headline::sentence::Headline;
-use super::keymap::{KeyBinding, KeyTable, help_only};
-use super::layout::{FrameLayout, TimelineShare};
-use super::list::ListMove;
+use super::headline::sentence::StatusHeadline;
+use super::keymap::{KeyBinding, ScreenKeymap, help_only};
+use super::layout::{ScreenLayout, TimelineHeight};
+use super::list::SelectionMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
-use super::update::dismiss;
-use super::widgets::hints::HintRow;
+use super::update::dismiss_notices;
+use super::widgets::hints::KeyHintRow;
 use crate::input::KeyEvent;
 use kafkarium_observer::view::{ClusterView, ViewRequest};
 use tui_input::Input;
 
 /// A press of the mouse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Click {
+pub struct MouseClick {
     /// Column and row.
     pub at: (u16, u16),
     /// It is the second one there.
@@ -46,7 +46,7 @@ pub struct Click {
 
 /// A turn of the mouse wheel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Wheel {
+pub struct MouseWheel {
     /// Column and row.
     pub at: (u16, u16),
     /// Upwards.
@@ -55,10 +55,10 @@ pub struct Wheel {
     pub with_control: bool,
 }
 
-impl Wheel {
+impl MouseWheel {
     /// How it moves a selection.
-    pub(crate) fn to_move(self) -> ListMove {
-        if self.is_up { ListMove::Up } else { ListMove::Down }
+    pub(crate) fn to_move(self) -> SelectionMove {
+        if self.is_up { SelectionMove::Up } else { SelectionMove::Down }
     }
 }
 
@@ -80,11 +80,11 @@ pub struct ScreenSpec {
     /// The key that opens it from every screen.
     pub tab: KeyBinding,
     /// Its own keys.
-    pub keys: KeyTable,
+    pub keys: ScreenKeymap,
     /// How to read the screen, in paragraphs.
     pub help: &'static [&'static str],
     /// How many rows it leaves for the timeline.
-    pub share: TimelineShare,
+    pub timeline_height: TimelineHeight,
     /// Adds its data to the request for a view.
     pub request: fn(&Model, &mut ViewRequest),
     /// Handles a new view, on every screen.
@@ -98,17 +98,17 @@ pub struct ScreenSpec {
     /// The filter, while it is typed.
     pub filter_prompt: fn(&Model) -> Option<FilterPrompt<'_>>,
     /// Handles a key of movement.
-    pub on_move: fn(&mut Model, ListMove) -> Vec<Cmd>,
+    pub on_move: fn(&mut Model, SelectionMove) -> Vec<Cmd>,
     /// Handles a click in the body; `None`: there is nothing at this place.
-    pub on_click: fn(&mut Model, FrameLayout, Click) -> Option<Vec<Cmd>>,
+    pub on_click: fn(&mut Model, ScreenLayout, MouseClick) -> Option<Vec<Cmd>>,
     /// Handles a turn of the wheel.
-    pub on_wheel: fn(&mut Model, FrameLayout, Wheel) -> Vec<Cmd>,
+    pub on_wheel: fn(&mut Model, ScreenLayout, MouseWheel) -> Vec<Cmd>,
     /// Its headline if nothing is wrong; `None`: that of the cluster.
-    pub headline: fn(&ClusterView) -> Option<Headline>,
+    pub headline: fn(&ClusterView) -> Option<StatusHeadline>,
     /// Draws it into the frame's body.
-    pub draw: fn(&mut Pen<'_>, &Model, &ClusterView, FrameLayout),
+    pub draw: fn(&mut Pen<'_>, &Model, &ClusterView, ScreenLayout),
     /// Draws its row of keys.
-    pub draw_hints: fn(&mut Pen<'_>, &Model, &ClusterView, FrameLayout),
+    pub draw_hints: fn(&mut Pen<'_>, &Model, &ClusterView, ScreenLayout),
 }
 
 macro_rules! screens {
@@ -159,7 +159,7 @@ impl Screen {
     }
 
     /// The key of its tab.
-    pub fn digit(self) -> &'static str {
+    pub fn tab_key(self) -> &'static str {
         self.spec().tab.keys
     }
 }
@@ -168,9 +168,9 @@ impl Screen {
 const DEFAULTS: ScreenSpec = ScreenSpec {
     name: "",
     tab: help_only("", ""),
-    keys: KeyTable(&[]),
+    keys: ScreenKeymap(&[]),
     help: &[],
-    share: TimelineShare::Usual,
+    timeline_height: TimelineHeight::Usual,
     request: |_, _| {},
     on_view: |_| Vec::new(),
     on_cluster_change: |_| {},
@@ -183,7 +183,7 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_wheel: |model, _, wheel| (model.spec().on_move)(model, wheel.to_move()),
     headline: |_| None,
     draw: |_, _, _, _| {},
-    draw_hints: |pen, model, _, frame| HintRow::begin(pen, frame).draw_keys(pen, &model.spec().keys.hints(model)),
+    draw_hints: |pen, model, _, frame| KeyHintRow::begin(pen, frame).draw_keys(pen, &model.spec().keys.hints(model)),
 };
 
 /// Opens a screen as it was.
@@ -194,5 +194,5 @@ fn show(model: &mut Model, screen: Screen) -> Vec<Cmd> {
 
 /// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster screen.
 fn back_to_cluster(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) { Vec::new() } else { show(model, Screen::Cluster) }
+    if dismiss_notices(model) { Vec::new() } else { show(model, Screen::Cluster) }
 }

@@ -13,7 +13,7 @@ pub const SIZE_MAX: u64 = 1 << 30;
 
 /// The header of a recording.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CastHeader {
+pub struct AsciicastHeader {
     /// Columns of the terminal at the beginning.
     pub columns: u16,
     pub rows: u16,
@@ -25,24 +25,24 @@ pub struct CastHeader {
 
 /// A recording that is being written. Times are milliseconds on any clock that does not go back.
 #[derive(Debug)]
-pub struct CastRecorder<W> {
+pub struct AsciicastWriter<W> {
     out: W,
     last_ms: u64,
     written: u64,
 }
 
-impl<W: Write> CastRecorder<W> {
+impl<W: Write> AsciicastWriter<W> {
     /// Begins a recording.
     ///
     /// # Errors
     /// If writing fails.
-    pub fn start(out: W, title: &CastHeader, now_ms: u64) -> io::Result<CastRecorder<W>> {
-        let mut recorder = CastRecorder { out, last_ms: now_ms, written: 0 };
+    pub fn start(out: W, header: &AsciicastHeader, now_ms: u64) -> io::Result<AsciicastWriter<W>> {
+        let mut recorder = AsciicastWriter { out, last_ms: now_ms, written: 0 };
         recorder.write_json_line(&json!({
             "version": 3,
-            "term": { "cols": title.columns, "rows": title.rows, "type": "xterm-256color" },
-            "timestamp": title.timestamp_s,
-            "title": title.title,
+            "term": { "cols": header.columns, "rows": header.rows, "type": "xterm-256color" },
+            "timestamp": header.timestamp_s,
+            "title": header.title,
         }))?;
         Ok(recorder)
     }
@@ -51,15 +51,15 @@ impl<W: Write> CastRecorder<W> {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
-        if text.is_empty() { Ok(()) } else { self.event(now_ms, "o", text) }
+    pub fn write_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
+        if text.is_empty() { Ok(()) } else { self.write_if_not_full(now_ms, "o", text) }
     }
 
     /// Records the last output, even if the recording is full.
     ///
     /// # Errors
     /// If writing fails.
-    pub fn last_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
+    pub fn write_last_output(&mut self, now_ms: u64, text: &str) -> io::Result<()> {
         self.write_event(now_ms, "o", text)
     }
 
@@ -67,16 +67,16 @@ impl<W: Write> CastRecorder<W> {
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn marker(&mut self, now_ms: u64, label: &str) -> io::Result<()> {
-        self.event(now_ms, "m", label)
+    pub fn write_marker(&mut self, now_ms: u64, label: &str) -> io::Result<()> {
+        self.write_if_not_full(now_ms, "m", label)
     }
 
     /// Records a new size of the terminal.
     ///
     /// # Errors
     /// If writing fails, or when the recording is full.
-    pub fn resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
-        self.event(now_ms, "r", &format!("{columns}x{rows}"))
+    pub fn write_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
+        self.write_if_not_full(now_ms, "r", &format!("{columns}x{rows}"))
     }
 
     /// Ends the recording with the program's exit status.
@@ -88,7 +88,7 @@ impl<W: Write> CastRecorder<W> {
         Ok(self.out)
     }
 
-    fn event(&mut self, now_ms: u64, code: &str, data: &str) -> io::Result<()> {
+    fn write_if_not_full(&mut self, now_ms: u64, code: &str, data: &str) -> io::Result<()> {
         if self.written >= SIZE_MAX {
             return Err(io::Error::other("the recording has reached 1 GiB"));
         }
@@ -100,8 +100,8 @@ impl<W: Write> CastRecorder<W> {
         self.last_ms = self.last_ms.max(now_ms);
         // Formatted by hand: a double would print 0.033 as 0.033000000000000002.
         let data = serde_json::Value::from(data);
-        let write_json_line = format!("[{}.{:03}, \"{code}\", {data}]\n", interval_ms / 1_000, interval_ms % 1_000);
-        self.write(write_json_line.as_bytes())
+        let line = format!("[{}.{:03}, \"{code}\", {data}]\n", interval_ms / 1_000, interval_ms % 1_000);
+        self.write(line.as_bytes())
     }
 
     fn write_json_line(&mut self, value: &serde_json::Value) -> io::Result<()> {
@@ -119,15 +119,15 @@ impl<W: Write> CastRecorder<W> {
 ///
 /// # Errors
 /// If the file cannot be made or written.
-pub fn create(path: &std::path::Path, size: (u16, u16), now_ms: u64) -> io::Result<CastRecorder<std::fs::File>> {
+pub fn create(path: &std::path::Path, size: (u16, u16), now_ms: u64) -> io::Result<AsciicastWriter<std::fs::File>> {
     let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    let title = CastHeader {
+    let header = AsciicastHeader {
         columns: size.0,
         rows: size.1,
         timestamp_s: since_1970.as_secs(),
         title: format!("kafkarium {}", env!("CARGO_PKG_VERSION")),
     };
-    CastRecorder::start(std::fs::File::create(path)?, &title, now_ms)
+    AsciicastWriter::start(std::fs::File::create(path)?, &header, now_ms)
 }
 
 #[cfg(test)]
@@ -137,16 +137,15 @@ mod tests {
 
     #[test]
     fn every_line_is_an_event_and_times_are_intervals() {
-        let title = CastHeader { columns: 80, rows: 24, timestamp_s: 1_700_000_000, title: "a \"title\"".into() };
-        let mut recorder = CastRecorder::start(Vec::new(), &title, 10_000).expect("written");
-        recorder.output(10_033, "\x1b[2Jéé\r\n").expect("written");
-        recorder.output(10_040, "").expect("nothing to write");
-        recorder.marker(11_500, "kill 2").expect("written");
-        recorder.resize(11_400, 100, 30).expect("a clock that goes back is taken to stand still");
+        let title = AsciicastHeader { columns: 80, rows: 24, timestamp_s: 1_700_000_000, title: "a \"title\"".into() };
+        let mut recorder = AsciicastWriter::start(Vec::new(), &title, 10_000).expect("written");
+        recorder.write_output(10_033, "\x1b[2Jéé\r\n").expect("written");
+        recorder.write_output(10_040, "").expect("nothing to write");
+        recorder.write_marker(11_500, "kill 2").expect("written");
+        recorder.write_resize(11_400, 100, 30).expect("a clock that goes back is taken to stand still");
         let bytes = recorder.finish(12_000, 0).expect("written");
         let text = String::from_utf8(bytes).expect("UTF-8");
-        let lines: Vec<Value> =
-            text.lines().map(|write_json_line| serde_json::from_str(write_json_line).expect("JSON")).collect();
+        let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
         assert_eq!(lines[0]["version"], 3);
         assert_eq!((&lines[0]["term"]["cols"], &lines[0]["term"]["rows"]), (&80.into(), &24.into()));
         assert_eq!(lines[0]["title"], "a \"title\"");
@@ -163,9 +162,9 @@ mod tests {
 
     #[test]
     fn a_full_recording_is_an_error() {
-        let title = CastHeader { columns: 80, rows: 24, timestamp_s: 0, title: String::new() };
-        let mut recorder = CastRecorder::start(io::sink(), &title, 0).expect("written");
+        let title = AsciicastHeader { columns: 80, rows: 24, timestamp_s: 0, title: String::new() };
+        let mut recorder = AsciicastWriter::start(io::sink(), &title, 0).expect("written");
         recorder.written = SIZE_MAX;
-        assert!(recorder.output(1, "x").is_err());
+        assert!(recorder.write_output(1, "x").is_err());
     }
 }

@@ -35,7 +35,7 @@ use std::sync::{Mutex, Once, PoisonError};
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 
-/// The timeout for the terminal's answers.
+/// The timeout for the terminal's responses.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 static ACTIVE: AtomicBool = AtomicBool::new(false);
@@ -43,7 +43,7 @@ static CONSOLE_THREAD: Mutex<Option<ThreadId>> = Mutex::new(None);
 static OTHER_PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// Takes over the terminal.
-pub fn enter(mouse: bool) -> io::Result<()> {
+pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     // Crossterm drops all attributes with an empty NO_COLOR-inspired sequence; colours are ours to leave out (see
     // `theme`).
     crossterm::style::force_color_output(true);
@@ -91,7 +91,7 @@ fn end_frame() -> io::Result<()> {
 
 /// The clipboard that got a copied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Clipboard {
+enum ClipboardKind {
     /// The terminal got a request for the system's clipboard (OSC 52). It does not reply.
     Terminal,
     /// tmux has it, and passes it to its terminal.
@@ -101,27 +101,27 @@ enum Clipboard {
 }
 
 /// The clipboard by the environment; each argument is the value of the variable with its name.
-fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> Clipboard {
+fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> ClipboardKind {
     if !tmux.is_empty() {
-        return Clipboard::Tmux;
+        return ClipboardKind::Tmux;
     }
     // Screen and the consoles of operating systems do not support the sequence.
     let is_unsupported = !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
-    if is_unsupported { Clipboard::None } else { Clipboard::Terminal }
+    if is_unsupported { ClipboardKind::None } else { ClipboardKind::Terminal }
 }
 
 /// Copies a text, also over SSH and without a library. Returns the clipboard.
 ///
 /// # Errors
 /// If writing to the terminal fails.
-fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
+fn copy_to_clipboard(text: &str) -> io::Result<ClipboardKind> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
-        Clipboard::Tmux if !load_into_tmux(text) => Clipboard::None,
+        ClipboardKind::Tmux if !load_into_tmux(text) => ClipboardKind::None,
         clipboard => clipboard,
     };
-    if clipboard == Clipboard::Terminal {
+    if clipboard == ClipboardKind::Terminal {
         let mut out = io::stdout();
         write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
         out.flush()?;
@@ -169,26 +169,26 @@ fn install_panic_hook() {
 
 /// What the terminal reported about itself: its background, the width of symbols, and its latency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct TerminalProbe {
-    /// Its background is light. `None`: no answer.
-    pub light: Option<bool>,
+pub struct TerminalFeatures {
+    /// Its background is light. `None`: no response.
+    pub is_light: Option<bool>,
     /// It draws symbols two cells wide.
     pub wide_glyphs: bool,
-    /// The time until the answer; `None`: no answer.
-    pub echo_ms: Option<u64>,
+    /// The time until the response; `None`: no response.
+    pub latency_ms: Option<u64>,
 }
 
 /// Queries the background (OSC 11) and the width of a symbol (prints it, and queries the cursor). Every terminal
 /// answers the second query, which ends the wait. The symbol is in the first row, and is erased.
-pub fn probe() -> TerminalProbe {
+pub fn probe() -> TerminalFeatures {
     let mut out = io::stdout();
     let started = Instant::now();
     if write!(out, "\x1b]11;?\x07\x1b[H◆\x1b[6n").and_then(|()| out.flush()).is_err() {
-        return TerminalProbe::default();
+        return TerminalFeatures::default();
     }
     let stdin = io::stdin();
     let mut response = Vec::new();
-    let mut result = TerminalProbe::default();
+    let mut result = TerminalFeatures::default();
     while let Some(left) = PROBE_TIMEOUT.checked_sub(started.elapsed()) {
         let limit = Timespec { tv_sec: 0, tv_nsec: left.subsec_nanos().into() };
         let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
@@ -200,13 +200,13 @@ pub fn probe() -> TerminalProbe {
             Ok(count) if count > 0 => response.extend_from_slice(&bytes[..count]),
             _ => break,
         }
-        if let Some(column) = cursor_column(&response) {
+        if let Some(column) = parse_cursor_column(&response) {
             result.wide_glyphs = column >= 3;
-            result.echo_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
+            result.latency_ms = Some(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
             break;
         }
     }
-    result.light = background_is_light(&response);
+    result.is_light = parse_is_light(&response);
     // The first frame would not erase the symbol, because it does not know about it.
     let _ = write!(out, "\x1b[H\x1b[2K").and_then(|()| out.flush());
     result
@@ -241,7 +241,7 @@ fn wait_for_input(limit: Duration) -> io::Result<bool> {
 }
 
 /// The column of `ESC [ row ; column R`.
-fn cursor_column(response: &[u8]) -> Option<u16> {
+fn parse_cursor_column(response: &[u8]) -> Option<u16> {
     let text = String::from_utf8_lossy(response);
     text.split("\x1b[").skip(1).find_map(|part| {
         let (numbers, _) = part.split_once('R')?;
@@ -251,7 +251,7 @@ fn cursor_column(response: &[u8]) -> Option<u16> {
 }
 
 /// The brightness of `ESC ] 11 ; rgb : RRRR / GGGG / BBBB`.
-fn background_is_light(response: &[u8]) -> Option<bool> {
+fn parse_is_light(response: &[u8]) -> Option<bool> {
     let text = String::from_utf8_lossy(response);
     let (_, rest) = text.split_once("]11;rgb:")?;
     let mut channels = rest.split(['/', '\x07', '\x1b']).take(3).map(|channel| {
@@ -264,7 +264,7 @@ fn background_is_light(response: &[u8]) -> Option<bool> {
 
 /// A signal for the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Signal {
+enum UnixSignal {
     /// SIGTERM or SIGINT from outside: leave.
     Terminate,
     /// SIGHUP: the terminal is gone.
@@ -274,7 +274,7 @@ enum Signal {
 }
 
 /// Signals on a channel.
-fn signal_receiver() -> io::Result<Receiver<Signal>> {
+fn signal_receiver() -> io::Result<Receiver<UnixSignal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();
@@ -290,10 +290,10 @@ fn signal_receiver() -> io::Result<Receiver<Signal>> {
         runtime.block_on(async move {
             loop {
                 let signal = tokio::select! {
-                    _ = terminate.recv() => Signal::Terminate,
-                    _ = interrupt.recv() => Signal::Terminate,
-                    _ = hang_up.recv() => Signal::HangUp,
-                    _ = resume.recv() => Signal::Continue,
+                    _ = terminate.recv() => UnixSignal::Terminate,
+                    _ = interrupt.recv() => UnixSignal::Terminate,
+                    _ = hang_up.recv() => UnixSignal::HangUp,
+                    _ = resume.recv() => UnixSignal::Continue,
                 };
                 if send.send(signal).is_err() {
                     return;
@@ -317,19 +317,19 @@ mod tests {
 
     #[test]
     fn responses_are_found_among_other_bytes() {
-        assert_eq!(cursor_column(b"x\x1b]11;rgb:ffff/ffff/ffff\x07\x1b[3;2R"), Some(2));
-        assert_eq!(cursor_column(b"\x1b[A"), None);
-        assert_eq!(background_is_light(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
-        assert_eq!(background_is_light(b"\x1b]11;rgb:0e0e/1313/1b1b\x07"), Some(false));
-        assert_eq!(background_is_light(b"\x1b]11;rgb:zz"), None);
+        assert_eq!(parse_cursor_column(b"x\x1b]11;rgb:ffff/ffff/ffff\x07\x1b[3;2R"), Some(2));
+        assert_eq!(parse_cursor_column(b"\x1b[A"), None);
+        assert_eq!(parse_is_light(b"\x1b]11;rgb:ffff/ffff/e0e0\x1b\\"), Some(true));
+        assert_eq!(parse_is_light(b"\x1b]11;rgb:0e0e/1313/1b1b\x07"), Some(false));
+        assert_eq!(parse_is_light(b"\x1b]11;rgb:zz"), None);
     }
 
     #[test]
     fn only_where_there_is_a_clipboard_something_is_copied() {
-        assert_eq!(detect_clipboard("", "", "xterm-256color"), Clipboard::Terminal);
-        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), Clipboard::Tmux);
+        assert_eq!(detect_clipboard("", "", "xterm-256color"), ClipboardKind::Terminal);
+        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), ClipboardKind::Tmux);
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
-            assert_eq!(detect_clipboard("", sty, term), Clipboard::None, "{sty} {term}");
+            assert_eq!(detect_clipboard("", sty, term), ClipboardKind::None, "{sty} {term}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Records the console: copies the output to the terminal, and turns it into events of a [`CastRecorder`].
+//! Records the console: copies the output to the terminal, and turns it into events of a [`AsciicastWriter`].
 //!
 //! Invariants: a recording starts with a complete frame, and each event is a complete frame, so no character is cut. At
 //! most one frame is kept in memory, and nothing without a recording. The markers are commands and the scenes of a
@@ -6,7 +6,7 @@
 //!
 //! Not here: the file format (`asciicast`), and when a frame is drawn (`run`).
 
-use super::asciicast::{self, CastRecorder};
+use super::asciicast::{self, AsciicastWriter};
 use kafkarium_observer::view::ClusterView;
 use std::cell::RefCell;
 use std::fs::File;
@@ -49,15 +49,15 @@ impl Write for TeeStdout {
 }
 
 impl OutputCapture {
-    fn open(&self) {
+    fn start(&self) {
         *self.0.borrow_mut() = Some(Vec::new());
     }
 
-    fn close(&self) {
+    fn stop(&self) {
         *self.0.borrow_mut() = None;
     }
 
-    fn take(&self) -> Vec<u8> {
+    fn take_bytes(&self) -> Vec<u8> {
         self.0.borrow_mut().as_mut().map(std::mem::take).unwrap_or_default()
     }
 }
@@ -65,7 +65,7 @@ impl OutputCapture {
 /// A recording of the console that is being made. Times are milliseconds since the console started.
 pub struct ScreenRecording {
     path: PathBuf,
-    recorder: CastRecorder<File>,
+    recorder: AsciicastWriter<File>,
     capture: OutputCapture,
     /// The last scene of the lesson that has a marker.
     scene: Option<usize>,
@@ -80,8 +80,8 @@ impl ScreenRecording {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         let mut recorder = asciicast::create(path, size, now_ms).map_err(named)?;
         // The console's cursor is hidden before the recording begins.
-        recorder.output(now_ms, "\x1b[?25l").map_err(named)?;
-        capture.open();
+        recorder.write_output(now_ms, "\x1b[?25l").map_err(named)?;
+        capture.start();
         Ok(ScreenRecording { path: path.to_owned(), recorder, capture: capture.clone(), scene: None })
     }
 
@@ -98,11 +98,11 @@ impl ScreenRecording {
         let scene = view.lesson.as_ref().map(|lesson| lesson.scene);
         if let (Some(lesson), true) = (&view.lesson, scene != self.scene) {
             let title = lesson.lesson.scenes.get(lesson.scene).map_or(&lesson.lesson.title, |scene| &scene.title);
-            self.recorder.marker(now_ms, title)?;
+            self.recorder.write_marker(now_ms, title)?;
         }
         self.scene = scene;
-        let bytes = self.capture.take();
-        self.recorder.output(now_ms, &String::from_utf8_lossy(&bytes))
+        let bytes = self.capture.take_bytes();
+        self.recorder.write_output(now_ms, &String::from_utf8_lossy(&bytes))
     }
 
     /// Adds a marker for a command.
@@ -110,7 +110,7 @@ impl ScreenRecording {
     /// # Errors
     /// If writing fails, or when the recording is full.
     pub fn record_command(&mut self, now_ms: u64, line: &str) -> io::Result<()> {
-        self.recorder.marker(now_ms, line)
+        self.recorder.write_marker(now_ms, line)
     }
 
     /// Records a new size.
@@ -118,7 +118,7 @@ impl ScreenRecording {
     /// # Errors
     /// If writing fails, or when the recording is full.
     pub fn record_resize(&mut self, now_ms: u64, columns: u16, rows: u16) -> io::Result<()> {
-        self.recorder.resize(now_ms, columns, rows)
+        self.recorder.write_resize(now_ms, columns, rows)
     }
 
     /// Ends it.
@@ -126,9 +126,9 @@ impl ScreenRecording {
     /// # Errors
     /// If writing fails.
     pub fn finish(mut self, now_ms: u64) -> io::Result<()> {
-        self.capture.close();
+        self.capture.stop();
         // The player's cursor is visible again, in the last row.
-        self.recorder.last_output(now_ms, "\x1b[0m\x1b[999;1H\x1b[?25h")?;
+        self.recorder.write_last_output(now_ms, "\x1b[0m\x1b[999;1H\x1b[?25h")?;
         self.recorder.finish(now_ms, 0).map(drop)
     }
 }

@@ -6,16 +6,16 @@
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
 
 use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
-use super::saving::{self, ReplayFn};
+use super::saving::{self, LessonReplayFn};
 use super::{events, scores};
-use crate::draw::{draw, post_process};
-use crate::driver::{ConsoleDriver, millis, notice, render_screenshot};
+use crate::draw::{downgrade_for_terminal, draw};
+use crate::driver::{ConsoleDriver, millis, notice_from_result, render_screenshot};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
-use crate::screens::error_pages::{self, PortChoice, PortInUse};
+use crate::screens::error_pages::{self, PortInUseChoice, PortInUsePage};
 use crate::screens::learn::LessonScores;
-use crate::terminal::{self, Clipboard, Signal, TerminalProbe};
+use crate::terminal::{self, ClipboardKind, TerminalFeatures, UnixSignal};
 use crate::theme::{self, Theme, ThemeName};
 use crate::update::update;
 use crossterm::event::{self, Event, MouseEventKind};
@@ -51,8 +51,8 @@ pub struct ConsoleOptions {
     pub history_file: Option<PathBuf>,
     /// The file with the finished lessons. `None`: they are not saved.
     pub lessons_file: Option<PathBuf>,
-    /// How `save` plays a demo.
-    pub replay: ReplayFn,
+    /// How `save` plays a lesson.
+    pub replay: LessonReplayFn,
     /// Record from the first frame on.
     pub record: Option<PathBuf>,
     /// Begin with the open lesson, or with the list of lessons.
@@ -82,7 +82,7 @@ impl Default for ConsoleOptions {
 
 /// Why the console ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ExitReason {
+pub enum ConsoleExitReason {
     /// The user left.
     Quit,
     /// SIGTERM or SIGINT.
@@ -94,13 +94,13 @@ pub enum ExitReason {
 /// Runs the console until the user leaves or a signal ends the process.
 ///
 /// # Errors
-/// If the terminal cannot be used. One that is closed later is [`ExitReason::TerminalGone`].
-pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ExitReason> {
+/// If the terminal cannot be used. One that is closed later is [`ConsoleExitReason::TerminalGone`].
+pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ConsoleExitReason> {
     let signals = terminal::signal_receiver()?;
-    terminal::enter(options.mouse)?;
+    terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
     let history_file = options.history_file.clone();
-    let result = Console::new(theme, probe, options, &backend).and_then(|mut console| {
+    let result = ConsoleApp::new(theme, probe, options, &backend).and_then(|mut console| {
         let exit = console.run(&mut backend, &signals);
         console.end_recording();
         if let Some(file) = history_file {
@@ -111,7 +111,7 @@ pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Res
     });
     terminal::restore();
     match result {
-        Err(error) if is_terminal_closed(&error) => Ok(ExitReason::TerminalGone),
+        Err(error) if is_terminal_closed(&error) => Ok(ConsoleExitReason::TerminalGone),
         result => result,
     }
 }
@@ -120,26 +120,30 @@ pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Res
 ///
 /// # Errors
 /// When the terminal cannot be used.
-pub fn prompt_for_port(page: &PortInUse, options: &ConsoleOptions) -> io::Result<PortChoice> {
+pub fn prompt_for_port(page: &PortInUsePage, options: &ConsoleOptions) -> io::Result<PortInUseChoice> {
     let signals = terminal::signal_receiver()?;
-    terminal::enter(false)?;
+    terminal::enter_raw_mode(false)?;
     let (theme, _) = detect_theme(options);
     let result = port_prompt_loop(page, &theme, &signals);
     terminal::restore();
     result
 }
 
-fn port_prompt_loop(page: &PortInUse, theme: &Theme, signals: &Receiver<Signal>) -> io::Result<PortChoice> {
-    let mut screen = TerminalScreen::new()?;
+fn port_prompt_loop(
+    page: &PortInUsePage,
+    theme: &Theme,
+    signals: &Receiver<UnixSignal>,
+) -> io::Result<PortInUseChoice> {
+    let mut screen = TerminalRenderer::new()?;
     loop {
         screen.draw(|area, buffer| {
             let mut pen = Pen { buffer, theme };
-            pen.clear(area, theme::Background::Canvas);
+            pen.clear(area, theme::BackgroundRole::Canvas);
             error_pages::draw_port_in_use(&mut pen, area, page);
-            post_process(theme, buffer);
+            downgrade_for_terminal(theme, buffer);
         })?;
-        if matches!(signals.try_recv(), Ok(Signal::Terminate | Signal::HangUp)) {
-            return Ok(PortChoice::Quit);
+        if matches!(signals.try_recv(), Ok(UnixSignal::Terminate | UnixSignal::HangUp)) {
+            return Ok(PortInUseChoice::Quit);
         }
         if !terminal::wait_for_input(Duration::from_millis(200))? {
             continue;
@@ -147,10 +151,10 @@ fn port_prompt_loop(page: &PortInUse, theme: &Theme, signals: &Receiver<Signal>)
         if let Some(Msg::Key(key)) = events::to_msg(event::read()?) {
             let control = key.modifiers.contains(KeyModifiers::CONTROL);
             match (key.code, page.free) {
-                (KeyCode::Enter, Some((first, _))) => return Ok(PortChoice::UseFrom(first)),
-                (KeyCode::Char('r'), _) => return Ok(PortChoice::TryAgain),
-                (KeyCode::Char('q') | KeyCode::Esc, _) => return Ok(PortChoice::Quit),
-                (KeyCode::Char('c'), _) if control => return Ok(PortChoice::Quit),
+                (KeyCode::Enter, Some((first, _))) => return Ok(PortInUseChoice::UseFrom(first)),
+                (KeyCode::Char('r'), _) => return Ok(PortInUseChoice::TryAgain),
+                (KeyCode::Char('q') | KeyCode::Esc, _) => return Ok(PortInUseChoice::Quit),
+                (KeyCode::Char('c'), _) if control => return Ok(PortInUseChoice::Quit),
                 _ => {}
             }
         }
@@ -158,14 +162,14 @@ fn port_prompt_loop(page: &PortInUse, theme: &Theme, signals: &Receiver<Signal>)
 }
 
 /// Chooses the theme by the options, the environment, and the terminal's responses to queries.
-fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalProbe) {
+fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let term = variable("TERM");
     let is_basic = matches!(&term[..], "linux" | "dumb" | "");
-    let probe = if is_basic { TerminalProbe::default() } else { terminal::probe() };
+    let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe() };
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
-    let light = probe.light.unwrap_or(false);
+    let light = probe.is_light.unwrap_or(false);
     let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &variable("COLORTERM"), &term, light);
     let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
     let theme =
@@ -181,17 +185,17 @@ fn is_terminal_closed(error: &io::Error) -> bool {
 }
 
 /// A terminal to show frames on.
-struct TerminalScreen {
+struct TerminalRenderer {
     terminal: Terminal<CrosstermBackend<TeeStdout>>,
     capture: OutputCapture,
 }
 
-impl TerminalScreen {
-    fn new() -> io::Result<TerminalScreen> {
+impl TerminalRenderer {
+    fn new() -> io::Result<TerminalRenderer> {
         let capture = OutputCapture::default();
         let backend = CrosstermBackend::new(TeeStdout::new(&capture));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
-        Ok(TerminalScreen { terminal, capture })
+        Ok(TerminalRenderer { terminal, capture })
     }
 
     fn draw(&mut self, paint: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
@@ -205,29 +209,29 @@ impl TerminalScreen {
 }
 
 /// The console while it runs.
-struct Console {
+struct ConsoleApp {
     driver: ConsoleDriver,
-    screen: TerminalScreen,
+    screen: TerminalRenderer,
     started_at: Instant,
-    late_filter: LateResponseFilter,
+    late_filter: LateOscReplyFilter,
     recording: Option<ScreenRecording>,
-    replay: ReplayFn,
+    replay: LessonReplayFn,
     /// The file for finished lessons, and what it contains.
     lessons: (Option<PathBuf>, LessonScores),
 }
 
-impl Console {
+impl ConsoleApp {
     fn new(
         theme: Theme,
-        probe: TerminalProbe,
+        probe: TerminalFeatures,
         options: ConsoleOptions,
         backend: &impl ConsoleBackend,
-    ) -> io::Result<Console> {
-        let screen = TerminalScreen::new()?;
+    ) -> io::Result<ConsoleApp> {
+        let screen = TerminalRenderer::new()?;
         let size = screen.terminal.size()?;
         let mut driver = ConsoleDriver::new(backend, theme, size.width, size.height);
-        // A terminal that takes 80 ms to answer is far away: fewer frames, so that keys are not delayed.
-        if probe.echo_ms.is_some_and(|echo| echo > 80) {
+        // A terminal that takes 80 ms to respond is remote: fewer frames, so that keys are not delayed.
+        if probe.latency_ms.is_some_and(|echo| echo > 80) {
             driver.frame_time = Duration::from_millis(100);
         }
         let model = &mut driver.model;
@@ -244,18 +248,22 @@ impl Console {
             .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
             .transpose()?;
         let lessons = (options.lessons_file, model.learn.scores.clone());
-        Ok(Console {
+        Ok(ConsoleApp {
             driver,
             screen,
             started_at: Instant::now(),
-            late_filter: LateResponseFilter::default(),
+            late_filter: LateOscReplyFilter::default(),
             recording,
             replay: options.replay,
             lessons,
         })
     }
 
-    fn run(&mut self, backend: &mut impl ConsoleBackend, signals: &Receiver<Signal>) -> io::Result<ExitReason> {
+    fn run(
+        &mut self,
+        backend: &mut impl ConsoleBackend,
+        signals: &Receiver<UnixSignal>,
+    ) -> io::Result<ConsoleExitReason> {
         // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
         self.screen.terminal.clear()?;
         loop {
@@ -264,7 +272,7 @@ impl Console {
                 loop {
                     self.on_event(backend, event::read()?);
                     if self.run_commands(backend)? {
-                        return Ok(ExitReason::Quit);
+                        return Ok(ConsoleExitReason::Quit);
                     }
                     if !terminal::wait_for_input(Duration::ZERO)? {
                         break;
@@ -273,14 +281,14 @@ impl Console {
             }
             for signal in signals.try_iter() {
                 match signal {
-                    Signal::Terminate => return Ok(ExitReason::Terminated),
-                    Signal::HangUp => return Ok(ExitReason::TerminalGone),
-                    Signal::Continue => self.reenter_terminal()?,
+                    UnixSignal::Terminate => return Ok(ConsoleExitReason::Terminated),
+                    UnixSignal::HangUp => return Ok(ConsoleExitReason::TerminalGone),
+                    UnixSignal::Continue => self.reenter_terminal()?,
                 }
             }
             self.driver.poll_cluster(backend, self.started_at.elapsed());
             if self.run_commands(backend)? {
-                return Ok(ExitReason::Quit);
+                return Ok(ConsoleExitReason::Quit);
             }
             if self.driver.is_frame_due(self.started_at.elapsed()) {
                 self.render(backend)?;
@@ -321,21 +329,23 @@ impl Console {
 
     /// Runs a command that needs the terminal or a file. An immediate result goes back to the console.
     fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
-        let failure = |reason| notice(Err(reason));
+        let failure = |reason| notice_from_result(Err(reason));
         Ok(Some(match cmd {
             Cmd::Copy(text) => copy(&text)?,
             Cmd::CopyFile(path) => match std::fs::read_to_string(&path) {
                 Ok(text) => copy(&text)?,
                 Err(error) => failure(format!("{}: {error}", path.display())),
             },
-            Cmd::Screenshot(path) => self.screenshot(&path),
-            Cmd::Record(path) => self.record(path)?,
-            Cmd::SaveRecording(path) => notice(backend.recording().and_then(|file| write_new_file(&path, &file))),
+            Cmd::Screenshot(path) => self.save_screenshot(&path),
+            Cmd::Record(path) => self.toggle_recording(path)?,
+            Cmd::SaveRecording(path) => {
+                notice_from_result(backend.recording().and_then(|file| write_new_file(&path, &file)))
+            }
             Cmd::SaveLesson { name, overwrite } => {
-                notice(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
+                notice_from_result(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
             }
             Cmd::SaveQuery { name, sql } => {
-                notice(saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())))
+                notice_from_result(saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())))
             }
             Cmd::ListQueries => saved_queries::names().map_or_else(failure, Msg::SavedQueries),
             Cmd::OpenQuery(name) => saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery),
@@ -355,14 +365,16 @@ impl Console {
         }))
     }
 
-    fn screenshot(&self, path: &Path) -> Msg {
+    fn save_screenshot(&self, path: &Path) -> Msg {
         let name = path.to_string_lossy();
         let written = std::fs::write(path, render_screenshot(&self.driver.model, &name));
-        notice(written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")))
+        notice_from_result(
+            written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")),
+        )
     }
 
     /// Starts a recording, or ends the present one.
-    fn record(&mut self, path: Option<PathBuf>) -> io::Result<Msg> {
+    fn toggle_recording(&mut self, path: Option<PathBuf>) -> io::Result<Msg> {
         let ended = self.end_recording();
         let area = self.driver.model.area;
         Ok(match (path, ended) {
@@ -403,14 +415,14 @@ impl Console {
 
     /// Takes over the terminal again, in any state.
     fn reenter_terminal(&mut self) -> io::Result<()> {
-        terminal::enter(self.driver.model.mouse)?;
+        terminal::enter_raw_mode(self.driver.model.mouse)?;
         self.screen.terminal.clear()?;
         self.driver.request_frame();
         Ok(())
     }
 
     /// Saves the finished lessons whenever they change.
-    fn save_lessons(&mut self) {
+    fn save_lesson_scores(&mut self) {
         let (Some(file), saved) = &mut self.lessons else { return };
         if *saved != self.driver.model.learn.scores {
             saved.clone_from(&self.driver.model.learn.scores);
@@ -432,7 +444,7 @@ impl Console {
         self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
         let view = Arc::clone(&self.driver.model.view);
         self.with_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
-        self.save_lessons();
+        self.save_lesson_scores();
         self.driver.on_frame_drawn(self.started_at.elapsed());
         Ok(())
     }
@@ -447,13 +459,13 @@ fn read_history(file: &Path) -> Vec<String> {
 fn copy(text: &str) -> io::Result<Msg> {
     // An empty text would only clear the clipboard.
     if text.is_empty() {
-        return Ok(notice(Err("There is nothing to copy".to_owned())));
+        return Ok(notice_from_result(Err("There is nothing to copy".to_owned())));
     }
     let line = first_line(text);
-    Ok(notice(match terminal::copy_to_clipboard(text)? {
-        Clipboard::Terminal => Ok(format!("Copied {line}")),
-        Clipboard::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
-        Clipboard::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
+    Ok(notice_from_result(match terminal::copy_to_clipboard(text)? {
+        ClipboardKind::Terminal => Ok(format!("Copied {line}")),
+        ClipboardKind::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
+        ClipboardKind::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
     }))
 }
 
@@ -464,11 +476,11 @@ fn first_line(text: &str) -> String {
 
 /// Drops a late response of the terminal to a query: `Alt-]` up to its end, in the first seconds.
 #[derive(Debug, Default)]
-struct LateResponseFilter {
+struct LateOscReplyFilter {
     is_in_response: bool,
 }
 
-impl LateResponseFilter {
+impl LateOscReplyFilter {
     fn consumes(&mut self, key: &KeyEvent, age: Duration) -> bool {
         if age > Duration::from_secs(3) {
             return false;

@@ -3,7 +3,7 @@
 //! Invariants: an existing file is overwritten only on request. The output of commands in a simulated cluster comes
 //! from a second run with the same seed.
 //!
-//! Not here: the content of the lesson (`kafkarium_lessons`), and playing it ([`ReplayFn`]).
+//! Not here: the content of the lesson (`kafkarium_lessons`), and playing it ([`LessonReplayFn`]).
 
 use kafkarium_observer::view::ConsoleBackend;
 use std::fs::OpenOptions;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// Plays a lesson in the simulator. Gets the name of its file and its text, and returns the text with the cluster's
 /// output, or the reason of a failure.
-pub type ReplayFn = fn(&str, &str) -> Result<String, String>;
+pub type LessonReplayFn = fn(&str, &str) -> Result<String, String>;
 
 /// A lesson that takes longer, in cluster time, is not played before it is saved, because that would block the
 /// console.
@@ -25,7 +25,7 @@ const REPLAY_MAX: Duration = Duration::from_secs(300);
 /// A sentence: there was no command, the file exists, or it cannot be written.
 pub fn save_lesson(
     backend: &impl ConsoleBackend,
-    replay: ReplayFn,
+    replay: LessonReplayFn,
     directory: &Path,
     name: &str,
     overwrite: bool,

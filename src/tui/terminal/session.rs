@@ -1,26 +1,26 @@
 //! The loop of plain mode: reads commands, and prints text.
 //!
 //! Invariants: the next line is read only after the reply to the last one, so a script in a pipe runs in order. Replies
-//! are printed completely, changes at a limited rate ([`ChangeReporter`]). A session with input from a pipe ends after
+//! are printed completely, changes at a limited rate ([`PlainTextReporter`]). A session with input from a pipe ends after
 //! the last reply; without any input it runs until a signal.
 //!
 //! Not here: the texts.
 
-use super::asciicast::{self, CastRecorder};
-use super::saving::{self, ReplayFn};
-use crate::commands::{self, LocalCommand};
+use super::asciicast::{self, AsciicastWriter};
+use super::saving::{self, LessonReplayFn};
+use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleDriver, millis, render_screenshot};
 use crate::headline;
 use crate::msg::Msg;
-use crate::plain::{ChangeReporter, replace_symbols, sentences};
+use crate::plain::{PlainTextReporter, replace_symbols, sentences};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
-use kafkarium_command::placement::reassign_options;
+use kafkarium_command::placement::kafka_tool_options;
 use kafkarium_command::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, ConsoleBackend, ExplainSubject, GroupsRequest, PartitionName, Severity, SqlState,
-    ViewChange, ViewRequest,
+    ClusterView, CommandId, ConsoleBackend, EffectSeverity, ExplainSubject, GroupsViewRequest, PartitionName,
+    SqlQueryState, ViewChange, ViewRequest,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -56,16 +56,16 @@ pub fn run(
     input: impl BufRead + Send + 'static,
     out: impl Write,
     record: Option<&Path>,
-    replay: ReplayFn,
+    replay: LessonReplayFn,
     is_ending: &AtomicBool,
     is_interactive: bool,
 ) -> io::Result<bool> {
     let lines = read_lines(input)?;
-    let mut session = PlainSession {
+    let mut session = PlainModeSession {
         backend,
         replay,
-        out: LineOutput { out, recorder: None, started_at: Instant::now() },
-        reporter: ChangeReporter::default(),
+        out: RecordingPrinter { out, recorder: None, started_at: Instant::now() },
+        reporter: PlainTextReporter::default(),
         pending_command: None,
         confirmation: None,
         is_interactive,
@@ -74,10 +74,10 @@ pub fn run(
         has_failed: false,
     };
     if let Some(path) = record {
-        session.record(path)?;
+        session.start_recording(path)?;
     }
     let result = session.run(&lines, is_ending);
-    session.out.end();
+    session.out.finish_recording();
     result.map(|()| session.has_failed)
 }
 
@@ -101,13 +101,13 @@ fn read_lines(mut input: impl BufRead + Send + 'static) -> io::Result<Receiver<S
 }
 
 /// The output, with its recording.
-struct LineOutput<W> {
+struct RecordingPrinter<W> {
     out: W,
-    recorder: Option<(PathBuf, CastRecorder<File>)>,
+    recorder: Option<(PathBuf, AsciicastWriter<File>)>,
     started_at: Instant,
 }
 
-impl<W: Write> LineOutput<W> {
+impl<W: Write> RecordingPrinter<W> {
     fn now_ms(&self) -> u64 {
         millis(self.started_at.elapsed())
     }
@@ -118,7 +118,7 @@ impl<W: Write> LineOutput<W> {
         }
         self.out.flush()?;
         let text: String = lines.iter().map(|line| format!("{}\r\n", replace_symbols(line))).collect();
-        self.with_recorder(|recorder, now_ms| recorder.output(now_ms, &text))
+        self.with_recorder(|recorder, now_ms| recorder.write_output(now_ms, &text))
     }
 
     fn print_line(&mut self, line: impl Into<String>) -> io::Result<()> {
@@ -126,7 +126,10 @@ impl<W: Write> LineOutput<W> {
     }
 
     /// If the recording cannot be written, it ends, but the session continues.
-    fn with_recorder(&mut self, write: impl FnOnce(&mut CastRecorder<File>, u64) -> io::Result<()>) -> io::Result<()> {
+    fn with_recorder(
+        &mut self,
+        write: impl FnOnce(&mut AsciicastWriter<File>, u64) -> io::Result<()>,
+    ) -> io::Result<()> {
         let now_ms = self.now_ms();
         let Some((path, recorder)) = &mut self.recorder else { return Ok(()) };
         if let Err(error) = write(recorder, now_ms) {
@@ -137,7 +140,7 @@ impl<W: Write> LineOutput<W> {
         Ok(())
     }
 
-    fn end(&mut self) {
+    fn finish_recording(&mut self) {
         let now_ms = self.now_ms();
         if let Some((_, recorder)) = self.recorder.take() {
             // A recording without its last event is valid.
@@ -147,22 +150,22 @@ impl<W: Write> LineOutput<W> {
 }
 
 /// A destructive line that waits for its confirmation.
-struct PendingConfirmation {
+struct UnconfirmedCommand {
     line: String,
     expected: String,
     /// The cluster would refuse it: a script without a confirmation has failed.
     would_fail: bool,
 }
 
-struct PlainSession<'a, P, W> {
+struct PlainModeSession<'a, P, W> {
     backend: &'a mut P,
-    replay: ReplayFn,
-    out: LineOutput<W>,
-    reporter: ChangeReporter,
+    replay: LessonReplayFn,
+    out: RecordingPrinter<W>,
+    reporter: PlainTextReporter,
     /// The command whose reply the next line waits for.
     pending_command: Option<CommandId>,
     /// The line that waits for a confirmation.
-    confirmation: Option<PendingConfirmation>,
+    confirmation: Option<UnconfirmedCommand>,
     /// A user types the lines.
     is_interactive: bool,
     reported_at: Option<Instant>,
@@ -170,10 +173,10 @@ struct PlainSession<'a, P, W> {
     has_failed: bool,
 }
 
-impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
+impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     fn run(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
         let view = self.backend.view(&ViewRequest::default());
-        let summary = self.reporter.summary(&view);
+        let summary = self.reporter.summary_lines(&view);
         self.out.print_lines(&summary)?;
         let (mut had_lines, mut has_ended) = (false, false);
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
@@ -195,7 +198,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
                 break;
             }
         }
-        if let Some(PendingConfirmation { line, .. }) = self.confirmation.take() {
+        if let Some(UnconfirmedCommand { line, .. }) = self.confirmation.take() {
             // A script has to see that the command did not run.
             self.has_failed = true;
             self.out.print_line(format!("No answer, so nothing was changed: {line}"))?;
@@ -215,17 +218,17 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
         }
         self.reported_at = Some(Instant::now());
         // Countdowns and ages change the headline without an event.
-        if self.backend.changed() == ViewChange::Nothing && !self.reporter.has_suppressed() && !at_once {
+        if self.backend.poll_change() == ViewChange::Nothing && !self.reporter.has_suppressed() && !at_once {
             return Ok(());
         }
         let view = self.backend.view(&ViewRequest::default());
         let now_ms = self.out.now_ms();
-        let changes = self.reporter.changes(&view, now_ms);
+        let changes = self.reporter.change_lines(&view, now_ms);
         if changes.is_empty() { Ok(()) } else { self.out.print_lines(&changes) }
     }
 
     fn print_replies(&mut self) -> io::Result<()> {
-        for reply in self.backend.replies() {
+        for reply in self.backend.take_replies() {
             // Earlier changes are printed before the reply.
             self.print_changes(true)?;
             self.out.print_lines(&sentences::format_reply(&reply))?;
@@ -273,7 +276,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
                 )
             }
             "groups" if rest.is_empty() => {
-                let groups = Some(GroupsRequest { row_count: LIST_ROWS_MAX, ..GroupsRequest::default() });
+                let groups = Some(GroupsViewRequest { row_count: LIST_ROWS_MAX, ..GroupsViewRequest::default() });
                 let describe =
                     |view: &ClusterView| view.groups.as_ref().map(sentences::describe_groups).unwrap_or_default();
                 self.print_view(&ViewRequest { groups, ..plain }, describe)
@@ -281,21 +284,21 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             "why" => {
                 // Without an argument: the subject of the headline.
                 let subject = match rest {
-                    "" => headline::cluster_headline(&self.backend.view(&plain)).about,
-                    _ => parse_subject(rest),
+                    "" => headline::cluster_headline(&self.backend.view(&plain)).subject,
+                    _ => parse_explain_subject(rest),
                 };
                 let subject = Some(subject);
                 self.print_view(&ViewRequest { explain: subject, ..plain }, |view| {
                     sentences::format_explanation(view, view.explanation.as_ref())
                 })
             }
-            "screenshot" if !rest.is_empty() => self.screenshot(Path::new(rest)),
+            "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
             "record" => self.on_record_command(rest),
             "keep" if !rest.is_empty() => {
                 let result = self.backend.recording().and_then(|file| write_new_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
             }
-            "save" => self.save(line),
+            "save" => self.save_lesson(line),
             "sql" if !rest.is_empty() => self.run_sql(rest),
             "learn" => self
                 .out
@@ -332,9 +335,9 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
     fn run_sql(&mut self, query: &str) -> io::Result<()> {
         self.backend.set_sql_query(Some(query));
         let result = loop {
-            match self.backend.sql() {
+            match self.backend.sql_state() {
                 None => break None,
-                Some(SqlState { result: Some(result), .. }) => break Some(result),
+                Some(SqlQueryState { result: Some(result), .. }) => break Some(result),
                 Some(_) => std::thread::sleep(POLL_INTERVAL),
             }
         };
@@ -356,14 +359,13 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             // The users of the topic or group are known by now.
             preview = self.backend.preview(line);
         }
-        let consequence =
-            self.backend.predict_effect(line).filter(|consequence| consequence.severity > Severity::Harmless);
-        if let Some(consequence) = &consequence {
-            self.out.print_line(format!("What it means: {}", consequence.text))?;
+        let effect = self.backend.predict_effect(line).filter(|effect| effect.severity > EffectSeverity::Harmless);
+        if let Some(effect) = &effect {
+            self.out.print_line(format!("What it means: {}", effect.text))?;
         }
         let moving = command.as_ref().filter(|command| command.reassign_options().is_some_and(|moving| !moving.plan));
-        if let Some(moving) = moving.and_then(Command::reassign_options).filter(|_| consequence.is_some()) {
-            let options = reassign_options(moving.throttle.map(|rate| rate.0.0));
+        if let Some(moving) = moving.and_then(Command::reassign_options).filter(|_| effect.is_some()) {
+            let options = kafka_tool_options(moving.throttle.map(|rate| rate.0.0));
             let server = match self.backend.view(&ViewRequest::default()).host.kafka_tool_options() {
                 server if server.is_empty() => "SERVER".to_owned(),
                 server => server,
@@ -374,10 +376,10 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
         let Some(command) = command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some())) else {
             return self.submit(line);
         };
-        let would_fail = consequence.is_some_and(|consequence| consequence.severity == Severity::Refused);
+        let would_fail = effect.is_some_and(|effect| effect.severity == EffectSeverity::Refused);
         let Some(preview) = preview else {
             self.confirmation =
-                Some(PendingConfirmation { line: command.to_string(), expected: "yes".to_owned(), would_fail });
+                Some(UnconfirmedCommand { line: command.to_string(), expected: "yes".to_owned(), would_fail });
             return self.out.print_line(format!("{command} cannot be undone. Type yes to do it, no to leave it."));
         };
         // It belongs to an attached cluster.
@@ -385,7 +387,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
         lines.push(format!("Sends {} to {}.", preview.request, preview.to));
         lines.extend(Some(format!("Same as {}", preview.same_as)).filter(|_| !preview.same_as.is_empty()));
         lines.push(format!("It cannot be undone. Type {} to do it, no to leave it.", preview.name));
-        self.confirmation = Some(PendingConfirmation { line: command.to_string(), expected: preview.name, would_fail });
+        self.confirmation = Some(UnconfirmedCommand { line: command.to_string(), expected: preview.name, would_fail });
         self.out.print_lines(&lines)
     }
 
@@ -405,12 +407,12 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
     }
 
     fn submit(&mut self, line: &str) -> io::Result<()> {
-        self.out.with_recorder(|recorder, now_ms| recorder.marker(now_ms, line))?;
+        self.out.with_recorder(|recorder, now_ms| recorder.write_marker(now_ms, line))?;
         self.pending_command = Some(self.backend.submit(line));
         Ok(())
     }
 
-    fn screenshot(&mut self, path: &Path) -> io::Result<()> {
+    fn save_screenshot(&mut self, path: &Path) -> io::Result<()> {
         let name = path.to_string_lossy();
         let mut model =
             ConsoleDriver::new(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1).model;
@@ -424,9 +426,9 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
         }
     }
 
-    fn save(&mut self, line: &str) -> io::Result<()> {
+    fn save_lesson(&mut self, line: &str) -> io::Result<()> {
         let result = match commands::parse(line) {
-            Some(Ok(LocalCommand::Save { name: Some(name), overwrite })) => {
+            Some(Ok(ConsoleOnlyCommand::Save { name: Some(name), overwrite })) => {
                 saving::save_lesson(self.backend, self.replay, Path::new(""), &name, overwrite)
             }
             Some(Err(reason)) => Err(reason),
@@ -440,18 +442,18 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             "" => self.out.print_line("record needs a file, or off."),
             "off" if self.out.recorder.is_none() => self.out.print_line("Nothing is recorded."),
             "off" => {
-                self.out.end();
+                self.out.finish_recording();
                 self.out.print_line("The recording has ended.")
             }
-            _ => match self.record(Path::new(rest)) {
+            _ => match self.start_recording(Path::new(rest)) {
                 Ok(()) => self.out.print_line(format!("Records to {rest}.")),
                 Err(error) => self.out.print_line(format!("Failed: {error}")),
             },
         }
     }
 
-    fn record(&mut self, path: &Path) -> io::Result<()> {
-        self.out.end();
+    fn start_recording(&mut self, path: &Path) -> io::Result<()> {
+        self.out.finish_recording();
         let recorder = asciicast::create(path, SCREEN_SIZE, self.out.now_ms())
             .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
         self.out.recorder = Some((path.to_owned(), recorder));
@@ -460,7 +462,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
 }
 
 /// The subject of a `why`: `2` and `broker 2`, `orders-0`, or a group's name.
-fn parse_subject(text: &str) -> ExplainSubject {
+fn parse_explain_subject(text: &str) -> ExplainSubject {
     let number = text.strip_prefix("broker ").unwrap_or(text).trim();
     if let Ok(broker) = number.parse() {
         return ExplainSubject::Broker(kafkarium_observer::view::BrokerId(broker));

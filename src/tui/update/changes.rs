@@ -1,14 +1,14 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
 use super::{open_topic_form, refuse};
-use crate::model::{Model, PendingConfirm};
-use crate::msg::{Cmd, CommandForecast};
-use crate::overlays::fault_form::FaultForm;
-use crate::overlays::{Overlay, confirm, menu};
-use kafkarium_command::placement::reassign_options;
+use crate::model::{Model, PendingKeyConfirm};
+use crate::msg::{Cmd, CommandPreview};
+use crate::overlays::fault_form::CommandForm;
+use crate::overlays::{Dialog, confirm, menu};
+use kafkarium_command::placement::kafka_tool_options;
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
-use kafkarium_observer::view::{BrokerCard, BrokerState, Severity, TailStart};
+use kafkarium_observer::view::{BrokerCard, BrokerState, EffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -17,7 +17,10 @@ const PREVIEW_REFRESH_MS: u64 = 1_000;
 
 /// Removes an old effect from the hint row, because it may no longer be true.
 pub(crate) fn expire_preview(model: &mut Model) {
-    if model.pending_confirm.as_ref().is_some_and(|armed| model.now_ms.saturating_sub(armed.since_ms) >= PREVIEW_TTL_MS)
+    if model
+        .pending_confirm
+        .as_ref()
+        .is_some_and(|pending| model.now_ms.saturating_sub(pending.since_ms) >= PREVIEW_TTL_MS)
     {
         model.pending_confirm = None;
     }
@@ -26,7 +29,7 @@ pub(crate) fn expire_preview(model: &mut Model) {
 /// Requests the users again while the confirmation is open, because the lookup takes time.
 pub(crate) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
-    let Some(Overlay::Confirm(confirm::ConfirmDialog {
+    let Some(Dialog::Confirm(confirm::ConfirmDialog {
         cmd: Cmd::Submit(line), confirmation: Some(confirmation), ..
     })) = model.overlays.last_mut()
     else {
@@ -65,27 +68,27 @@ pub(crate) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     match selected_broker(model) {
-        Some(card) if model.view.host.can.faults => vec![Cmd::RequestForecast(kill_or_start(&card))],
+        Some(card) if model.view.host.can.faults => vec![Cmd::RequestForecast(kill_or_start_command(&card))],
         _ => Vec::new(),
     }
 }
 
-pub(crate) fn kill_or_start(card: &BrokerCard) -> String {
+pub(crate) fn kill_or_start_command(card: &BrokerCard) -> String {
     if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
 }
 
 /// Kills the selected broker.
-pub(crate) fn kill(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn kill_broker(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, true, |card| format!("kill {}", card.id))
 }
 
 /// Cuts the selected broker's power.
-pub(crate) fn power_loss(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn cut_broker_power(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, true, |card| format!("powerloss {}", card.id))
 }
 
 /// Suspends or resumes the selected broker.
-pub(crate) fn suspend(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn toggle_suspend(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
@@ -93,7 +96,7 @@ pub(crate) fn suspend(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Restarts the selected broker, or starts it.
-pub(crate) fn restart(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn restart_broker(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, false, |card| match card.state.is_dead() {
         true => format!("start {}", card.id),
         false => format!("restart {}", card.id),
@@ -101,16 +104,16 @@ pub(crate) fn restart(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Heals everything.
-pub(crate) fn heal(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn heal_all(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("heal".into())]
 }
 
 /// Undoes the last fault.
-pub(crate) fn undo(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn undo_last_fault(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("undo".into())]
 }
 
-/// Deletes the topic of the selected partition, after a question.
+/// Deletes the topic of the selected partition, after a confirmation.
 pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
         Some(topic) => submit(model, &format!("topic delete {topic}")),
@@ -124,16 +127,17 @@ fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerC
         return refuse(model, "No broker is selected; h and l choose one.");
     };
     let line = line(&card);
-    if model.pending_confirm.as_ref().is_some_and(|armed| armed.forecast.line == line) {
-        return run_previewed(model, line);
+    if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
+        return run_after_preview(model, line);
     }
     model.pending_change = (!always_preview).then(|| line.clone());
     vec![Cmd::RequestForecast(line)]
 }
 
-fn run_previewed(model: &mut Model, line: String) -> Vec<Cmd> {
-    let refused =
-        |armed: &PendingConfirm| armed.forecast.consequence.as_ref().is_some_and(|c| c.severity == Severity::Refused);
+fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
+    let refused = |pending: &PendingKeyConfirm| {
+        pending.forecast.effect.as_ref().is_some_and(|c| c.severity == EffectSeverity::Refused)
+    };
     if model.pending_confirm.as_ref().is_some_and(refused) {
         return Vec::new();
     }
@@ -143,16 +147,16 @@ fn run_previewed(model: &mut Model, line: String) -> Vec<Cmd> {
 }
 
 /// The effect of a line: it goes to the open dialog, or into the hint row.
-pub(crate) fn on_forecast(model: &mut Model, forecast: CommandForecast) -> Vec<Cmd> {
+pub(crate) fn on_forecast(model: &mut Model, forecast: CommandPreview) -> Vec<Cmd> {
     match model.overlays.last_mut() {
-        Some(Overlay::Palette(palette)) => palette.forecast(forecast),
-        Some(Overlay::Menu(menu)) => menu.forecast(forecast),
-        Some(Overlay::Fault(form)) => form.forecast(forecast),
-        Some(Overlay::Confirm(ask)) => {
-            if let (Cmd::Submit(line), Some(consequence)) = (&ask.cmd, &forecast.consequence)
+        Some(Dialog::Palette(palette)) => palette.forecast(forecast),
+        Some(Dialog::Menu(menu)) => menu.forecast(forecast),
+        Some(Dialog::Fault(form)) => form.forecast(forecast),
+        Some(Dialog::Confirm(ask)) => {
+            if let (Cmd::Submit(line), Some(effect)) = (&ask.cmd, &forecast.effect)
                 && *line == forecast.line
             {
-                ask.add_consequence(&consequence.text);
+                ask.add_predicted_effect(&effect.text);
             }
             if let (Some(confirmation), Some(preview)) = (&mut ask.confirmation, forecast.preview) {
                 confirmation.preview = preview;
@@ -161,41 +165,41 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandForecast) -> Vec<C
         Some(_) => {}
         None => {
             let is_requested = model.pending_change.take_if(|line| *line == forecast.line).is_some();
-            let severe = forecast.consequence.as_ref().is_some_and(|c| c.severity >= Severity::Severe);
+            let severe = forecast.effect.as_ref().is_some_and(|c| c.severity >= EffectSeverity::Severe);
             if is_requested && !severe {
                 model.pending_confirm = None;
                 return vec![Cmd::Run(forecast.line)];
             }
             let branches = model.view.host.can.rewind && model.view.is_past();
-            model.pending_confirm = Some(PendingConfirm { forecast, since_ms: model.now_ms, branches });
+            model.pending_confirm = Some(PendingKeyConfirm { forecast, since_ms: model.now_ms, branches });
         }
     }
     Vec::new()
 }
 
-/// Sends a line, after a question if it is destructive.
+/// Sends a line, after a confirmation if it is destructive.
 pub(crate) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
-    if let Some(tail) = command.as_ref().and_then(as_tail) {
+    if let Some(tail) = command.as_ref().and_then(to_tail_cmd) {
         return vec![tail];
     }
     match command {
-        Some(command) if command.is_irreversible() => confirm_first(model, &command),
-        Some(command) if is_planned(&command) => show_plan(model, &command),
+        Some(command) if command.is_irreversible() => open_confirm_dialog(model, &command),
+        Some(command) if needs_reassignment_plan(&command) => show_reassignment_plan(model, &command),
         _ => vec![Cmd::Submit(line.to_string())],
     }
 }
 
 /// Whether a command chooses the brokers for partitions: the plan is shown first, unless the user has named the brokers.
-fn is_planned(command: &Command) -> bool {
+fn needs_reassignment_plan(command: &Command) -> bool {
     let only_leads = matches!(command, Command::Drain { leaders: true, .. });
     let is_named = matches!(command, Command::Reassign(ReassignCommand::Start { .. }));
     command.reassign_options().is_some_and(|moving| !moving.plan) && !only_leads && !is_named
 }
 
-/// Shows the planned moves, and asks.
-fn show_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
+/// Shows the planned moves in a confirmation dialog.
+fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::reject_if_read_only(model) {
         return Vec::new();
     }
@@ -204,9 +208,9 @@ fn show_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     let throttle = command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
     let kafka_command = match server.as_str() {
         "" => String::new(),
-        _ => format!("kafka-reassign-partitions.sh --bootstrap-server {server} {}", reassign_options(throttle)),
+        _ => format!("kafka-reassign-partitions.sh --bootstrap-server {server} {}", kafka_tool_options(throttle)),
     };
-    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
+    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
         title: format!("{line}?"),
         text: "The headline shows how far it is, and `reassign cancel` cancels it.".into(),
         kafka_command,
@@ -220,7 +224,7 @@ fn show_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
 }
 
 /// `consume TOPIC` without conditions is the live tail: it reads until it is closed.
-fn as_tail(command: &Command) -> Option<Cmd> {
+fn to_tail_cmd(command: &Command) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
     let from = match consume.from {
         StartPosition::Earliest => TailStart::Start,
@@ -232,7 +236,7 @@ fn as_tail(command: &Command) -> Option<Cmd> {
     is_unconditional.then(|| Cmd::OpenTail(consume.topic.clone(), from))
 }
 
-/// The reason for the question.
+/// The reason why a command needs a confirmation.
 fn irreversible_warning(command: &Command) -> &'static str {
     match command {
         Command::Branch => "It cannot be undone. What was done after this moment is forgotten.",
@@ -243,8 +247,8 @@ fn irreversible_warning(command: &Command) -> &'static str {
     }
 }
 
-/// Asks before a command that cannot be undone, and shows its effect. On an attached cluster the user confirms a destructive command with the name.
-fn confirm_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
+/// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user confirms a destructive command with the name.
+fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::reject_if_read_only(model) {
         return Vec::new();
     }
@@ -258,14 +262,14 @@ fn confirm_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
         }
         _ => (format!("{line}?"), String::new(), "do it"),
     };
-    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
+    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
         title,
         text: irreversible_warning(command).into(),
         kafka_command,
         key: 'D',
         verb,
         cmd: Cmd::Submit(line.to_string()),
-        confirmation: has_name.then(confirm::NameConfirmation::default),
+        confirmation: has_name.then(confirm::TypeNameToConfirm::default),
         is_exit_prompt: false,
     }));
     vec![Cmd::RequestForecast(line.to_string())]
@@ -280,8 +284,8 @@ pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuI
         return Vec::new();
     }
     let menu = menu::ActionMenu::new(title, items);
-    let requests = menu.forecast_requests();
-    model.overlays.push(Overlay::Menu(menu));
+    let requests = menu.preview_requests();
+    model.overlays.push(Dialog::Menu(menu));
     requests
 }
 
@@ -310,7 +314,7 @@ pub(crate) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
-pub(crate) fn broker_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
+pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
@@ -331,7 +335,7 @@ pub(crate) fn broker_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
 }
 
 /// Actions that move partitions to other brokers, or list the moves.
-fn reassignment_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
+fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
     let mut items = Vec::new();
     if model.view.totals.moving > 0 {
         items.push(menu_item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
@@ -354,9 +358,9 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let can = model.view.host.can;
     let card = selected_broker(model);
     if let Some(card) = card.as_ref().filter(|_| can.faults) {
-        items.extend(broker_items(card));
+        items.extend(broker_menu_items(card));
     }
-    items.extend(reassignment_items(model, card.as_ref()));
+    items.extend(reassignment_menu_items(model, card.as_ref()));
     let card = card.filter(|_| can.faults || !items.is_empty());
     let partition = model.cluster.list.selected.clone();
     if let Some(name) = &partition {
@@ -391,8 +395,8 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens a form for a fault or for access, and requests its effect.
-pub(crate) fn open_fault_form(model: &mut Model, form: FaultForm) -> Vec<Cmd> {
-    let requests = form.forecast_requests();
-    model.overlays.push(Overlay::Fault(Box::new(form)));
+pub(crate) fn open_fault_form(model: &mut Model, form: CommandForm) -> Vec<Cmd> {
+    let requests = form.preview_requests();
+    model.overlays.push(Dialog::Fault(Box::new(form)));
     requests
 }

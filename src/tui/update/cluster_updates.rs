@@ -1,15 +1,15 @@
 //! Messages from the cluster: a new view, or the reply to a command.
 
 use super::{push_toast, show_toast};
-use crate::headline::sentence::HeadlineLevel;
+use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::Overlay;
-use crate::overlays::confirm::OutputDialog;
+use crate::overlays::Dialog;
+use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screens::Screen;
 use kafkarium_command::{Command, CommandOutcome, ConsumeCommand, RunLimit};
-use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
+use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
 /// A new view: new events are announced, and selections follow.
@@ -39,14 +39,19 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
     model.toasts.retain(|toast| !toast.event.is_some_and(is_over));
     let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_id).collect();
     // The headline shows a stalled high watermark: most continue before a user could read a message.
-    for kind in [EventKind::LeaderLost, EventKind::ControllerLost, EventKind::RecordsLost, EventKind::RuleBroken] {
+    for kind in [
+        TimelineEventKind::LeaderLost,
+        TimelineEventKind::ControllerLost,
+        TimelineEventKind::RecordsLost,
+        TimelineEventKind::RuleBroken,
+    ] {
         let of_kind: Vec<&&TimelineEvent> =
             new.iter().filter(|event| event.kind == kind && event.until_ms.is_none()).collect();
         let Some(first) = of_kind.first() else { continue };
-        let level = if matches!(kind, EventKind::RecordsLost | EventKind::RuleBroken) {
-            HeadlineLevel::Bad
+        let level = if matches!(kind, TimelineEventKind::RecordsLost | TimelineEventKind::RuleBroken) {
+            HeadlineSeverity::Bad
         } else {
-            HeadlineLevel::Notice
+            HeadlineSeverity::Notice
         };
         let body = if of_kind.len() > 1 { format!("and {} more", of_kind.len() - 1) } else { String::new() };
         push_toast(
@@ -62,13 +67,13 @@ fn toast_new_events(model: &mut Model, view: &ClusterView) {
             },
         );
     }
-    for event in new.iter().filter(|event| event.kind == EventKind::BrokerDied) {
+    for event in new.iter().filter(|event| event.kind == TimelineEventKind::BrokerDied) {
         let card = view.brokers.iter().find(|card| Some(card.id) == event.broker);
         if let Some(BrokerState::Crashed { message }) = card.map(|card| &card.state) {
             push_toast(
                 model,
                 Toast {
-                    level: HeadlineLevel::Bad,
+                    level: HeadlineSeverity::Bad,
                     title: event.text.clone(),
                     body: message.clone(),
                     partition: None,
@@ -104,18 +109,18 @@ pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
             }
             if output.is_empty() {
                 let title = if summary.is_empty() { reply.line } else { summary };
-                show_toast(model, HeadlineLevel::Good, title, String::new());
+                show_toast(model, HeadlineSeverity::Good, title, String::new());
             } else {
-                model.overlays.push(Overlay::Output(OutputDialog { line: reply.line, lines: output, scroll: 0 }));
+                model.overlays.push(Dialog::Output(CommandOutputDialog { line: reply.line, lines: output, scroll: 0 }));
             }
         }
-        CommandOutcome::Failed { reason, next } => {
+        CommandOutcome::Failed { reason, hint } => {
             model.toasts.retain(|old| old.title != reply.line);
             // The consumer was not paused, so the next key press must not resume it.
             if let Ok(Command::Consume(ConsumeCommand::Pause { name })) = reply.line.parse() {
                 model.groups.paused.retain(|paused| **paused != *name);
             }
-            show_toast(model, HeadlineLevel::Bad, reason, next);
+            show_toast(model, HeadlineSeverity::Bad, reason, hint);
         }
     }
 }

@@ -12,18 +12,18 @@ mod mouse;
 pub(super) mod time;
 
 use super::attached;
-use super::commands::{self, LocalCommand};
-use super::headline::sentence::HeadlineLevel;
-use super::keymap::{self, KeyBinding, Requirement};
-use super::model::{KeyEcho, Model};
-use super::msg::{Cmd, DialogOutcome, Msg};
-use super::overlays::form::{FormKind, TopicForm};
+use super::commands::{self, ConsoleOnlyCommand};
+use super::headline::sentence::HeadlineSeverity;
+use super::keymap::{self, HostCapability, KeyBinding};
+use super::model::{Model, PressedKeyLabel};
+use super::msg::{Cmd, DialogResponse, Msg};
+use super::overlays::form::{TopicForm, TopicFormKind};
 use super::overlays::toast::Toast;
-use super::overlays::{self, Overlay, confirm, help, palette, tail};
+use super::overlays::{self, Dialog, confirm, help, palette, tail};
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::INPUT_CHARS_MAX;
-use kafkarium_command::{ClientKind, Command, Reply, redact_line};
+use kafkarium_command::{ClientLibrary, Command, Reply, redact_line};
 use kafkarium_observer::view::ExplainSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
         Msg::Completion { line, completion } => {
-            if let Some(Overlay::Palette(palette)) = model.overlays.last_mut() {
+            if let Some(Dialog::Palette(palette)) = model.overlays.last_mut() {
                 palette.completion(&line, completion);
             }
             Vec::new()
@@ -64,7 +64,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Topics(topics) => {
             match (model.overlays.last_mut(), &mut model.query) {
-                (Some(Overlay::Form(form)), _) => form.topics(topics),
+                (Some(Dialog::Form(form)), _) => form.topics(topics),
                 (_, Some(query)) => query.topics = topics.into_iter().map(|topic| topic.name).collect(),
                 _ => {}
             }
@@ -72,11 +72,11 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Tail(batch) => {
             let dialog = model.overlays.iter_mut().find_map(|overlay| match overlay {
-                Overlay::Tail(tail) => Some(tail),
+                Dialog::Tail(tail) => Some(tail),
                 _ => None,
             });
-            match (dialog, &mut model.query, &mut model.messages) {
-                (Some(tail), ..) => tail.add(batch),
+            match (dialog, &mut model.query, &mut model.records) {
+                (Some(tail), ..) => tail.add_records(batch),
                 (None, Some(query), _) => query.sample_fields(&batch),
                 (None, None, Some(messages)) => messages.add_batch(batch),
                 (None, None, None) => {}
@@ -93,16 +93,16 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         Msg::SavedQueries(names) => query::open_saved_menu(model, &names),
         Msg::SavedQuery(sql) => query::run_saved(model, &sql),
         Msg::Notice { is_ok, text } => {
-            show_toast(model, if is_ok { HeadlineLevel::Good } else { HeadlineLevel::Bad }, text, String::new());
+            show_toast(model, if is_ok { HeadlineSeverity::Good } else { HeadlineSeverity::Bad }, text, String::new());
             Vec::new()
         }
     };
     let cmds = resolve_cmds(model, cmds);
-    records::refresh_value(model);
+    records::rewrap_value(model);
     cmds
 }
 
-/// The answer to a request of a screen.
+/// Handles the response to a request of a screen.
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.parse() {
         Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_response(model, line, reply),
@@ -117,7 +117,7 @@ fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.toasts.retain(|toast| !toast.is_expired(now_ms));
     changes::expire_preview(model);
     time::on_tick(model);
-    model.echo = model.echo.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
+    model.pressed_key = model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
     let mut cmds = changes::refresh_preview(model);
     cmds.extend(pipelines::request_records(model));
     cmds.extend(access::request_if_due(model));
@@ -146,7 +146,7 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
             let message = format!("Only the first {most} characters were pasted.");
             show_toast(
                 model,
-                HeadlineLevel::Notice,
+                HeadlineSeverity::Notice,
                 message,
                 "kafkarium produce reads longer records from a file.".into(),
             );
@@ -162,14 +162,14 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
 }
 
 /// Adds a message; at most four are kept.
-pub(super) fn show_toast(model: &mut Model, level: HeadlineLevel, title: String, body: String) {
+pub(super) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: String, body: String) {
     let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
     push_toast(model, toast);
 }
 
 /// Shows why a key has no effect.
 pub(super) fn refuse(model: &mut Model, reason: &str) -> Vec<Cmd> {
-    show_toast(model, HeadlineLevel::Notice, reason.to_owned(), String::new());
+    show_toast(model, HeadlineSeverity::Notice, reason.to_owned(), String::new());
     Vec::new()
 }
 
@@ -190,31 +190,32 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         }
     }
     let name = keymap::key_name(key);
-    if model.frame().is_none() {
+    if model.layout().is_none() {
         // Nothing is visible, so other keys cannot be intended.
         let row = name.and_then(|name| keymap::find_binding(model.spec(), &name)).filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
     }
     if let Some(top) = model.overlays.last_mut() {
         let control_c = key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL);
-        if control_c && !matches!(top, Overlay::Palette(_) | Overlay::Confirm(_)) {
+        if control_c && !matches!(top, Dialog::Palette(_) | Dialog::Confirm(_)) {
             return quit(model);
         }
         let view = Arc::clone(&model.view);
         let outcome =
             top.on_key(key, overlays::DialogContext { terminal: model.area, view: &view, theme: &model.theme });
-        return apply_outcome(model, outcome);
+        return apply_dialog_response(model, outcome);
     }
     if let Some(cmds) = (model.spec().on_key)(model, key) {
         return cmds;
     }
     let Some(name) = name else { return Vec::new() };
     let meaning = keymap::key_help(model.spec(), &name).filter(|_| model.is_presenting);
-    model.echo = meaning.map(|(keys, open_help)| KeyEcho { keys, help: open_help, since_ms: model.now_ms });
+    model.pressed_key =
+        meaning.map(|(keys, open_help)| PressedKeyLabel { keys, help: open_help, since_ms: model.now_ms });
     press_key(model, &name)
 }
 
-fn apply_outcome(model: &mut Model, outcome: DialogOutcome) -> Vec<Cmd> {
+fn apply_dialog_response(model: &mut Model, outcome: DialogResponse) -> Vec<Cmd> {
     if outcome.close {
         model.overlays.pop();
     }
@@ -223,9 +224,9 @@ fn apply_outcome(model: &mut Model, outcome: DialogOutcome) -> Vec<Cmd> {
 
 /// Runs the action of a key on the open screen. The name is that of the tables.
 pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
-    let (screen, parts) = (model.screen, model.spec());
-    let cmds = match (keymap::movement(name), keymap::find_binding(parts, name)) {
-        (Some(to), _) => (parts.on_move)(model, to),
+    let (screen, spec) = (model.screen, model.spec());
+    let cmds = match (keymap::list_move_for_key(name), keymap::find_binding(spec, name)) {
+        (Some(to), _) => (spec.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
         (None, None) => Vec::new(),
     };
@@ -237,22 +238,24 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
 }
 
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
-    if row.action.is_some() && !row.need.is_met(&model.view.host) {
-        if let Some((title, reason)) = attached::unavailable_reason(&model.view, row.need == Requirement::Change) {
-            show_toast(model, HeadlineLevel::Notice, title, reason.to_owned());
+    if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
+        if let Some((title, reason)) =
+            attached::unavailable_reason(&model.view, row.requirement == HostCapability::Change)
+        {
+            show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }
         return Vec::new();
     }
     let Some(action) = row.action else { return Vec::new() };
     if row.is_present_only && model.past.is_some() {
-        time::reject_change(model);
+        time::reject_change_in_past(model);
         return Vec::new();
     }
     action(model)
 }
 
 /// Removes the effect in the hint row, or else the messages. Returns whether there was something.
-pub(super) fn dismiss(model: &mut Model) -> bool {
+pub(super) fn dismiss_notices(model: &mut Model) -> bool {
     if model.pending_confirm.take().is_some() {
         return true;
     }
@@ -263,7 +266,7 @@ pub(super) fn dismiss(model: &mut Model) -> bool {
 
 /// Opens the help of this screen.
 pub(super) fn open_help(model: &mut Model) -> Vec<Cmd> {
-    model.overlays.push(Overlay::Help(help::HelpDialog::for_model(model)));
+    model.overlays.push(Dialog::Help(help::HelpDialog::for_model(model)));
     Vec::new()
 }
 
@@ -275,7 +278,7 @@ pub(super) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
         Some((None, Some(broker))) => ExplainSubject::Broker(broker),
         _ => model.explain_subject(),
     };
-    model.overlays.push(Overlay::Explain(about, 0));
+    model.overlays.push(Dialog::Explain(about, 0));
     Vec::new()
 }
 
@@ -289,17 +292,17 @@ pub(super) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
         true => ("Presenting: the last row shows each key.", "P ends it."),
         false => ("Presented.", ""),
     };
-    show_toast(model, HeadlineLevel::Good, title.into(), body.into());
+    show_toast(model, HeadlineSeverity::Good, title.into(), body.into());
     Vec::new()
 }
 
-/// Leaves, after a question if that loses something.
+/// Quits, after a confirmation if that loses something.
 pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
     let Some(loses) = model.view.host.quit_loses.clone() else { return vec![Cmd::Quit] };
-    if model.overlays.iter().any(|overlay| matches!(overlay, Overlay::Confirm(ask) if ask.cmd == Cmd::Quit)) {
+    if model.overlays.iter().any(|overlay| matches!(overlay, Dialog::Confirm(ask) if ask.cmd == Cmd::Quit)) {
         return vec![Cmd::Quit];
     }
-    model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
+    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
         title: "Quit?".into(),
         text: loses,
         kafka_command: String::new(),
@@ -314,47 +317,47 @@ pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
 
 /// Opens the palette with the beginning of a line.
 pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
-    let palette = palette::Palette::new(Arc::clone(&model.commands), &model.history, line);
-    let requests = palette.requests();
-    model.overlays.push(Overlay::Palette(Box::new(palette)));
+    let palette = palette::CommandPalette::new(Arc::clone(&model.commands), &model.history, line);
+    let requests = palette.pending_requests();
+    model.overlays.push(Dialog::Palette(Box::new(palette)));
     requests
 }
 
 /// Opens the form that produces to the visible topic.
 pub(super) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, FormKind::Produce)
+    open_form(model, TopicFormKind::Produce)
 }
 
 /// Opens the form that consumes the visible topic.
 pub(super) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, FormKind::Consume)
+    open_form(model, TopicFormKind::Consume)
 }
 
 /// Opens the form of a new topic.
 pub(super) fn open_topic_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, FormKind::NewTopic)
+    open_form(model, TopicFormKind::NewTopic)
 }
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
 pub(super) fn reject_if_read_only(model: &mut Model) -> bool {
     let rejection = attached::unavailable_reason(&model.view, true);
     if let Some((title, reason)) = &rejection {
-        show_toast(model, HeadlineLevel::Notice, title.clone(), (*reason).to_owned());
+        show_toast(model, HeadlineSeverity::Notice, title.clone(), (*reason).to_owned());
     }
     rejection.is_some()
 }
 
-fn open_form(model: &mut Model, kind: FormKind) -> Vec<Cmd> {
-    if kind != FormKind::Consume && reject_if_read_only(model) {
+fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
+    if kind != TopicFormKind::Consume && reject_if_read_only(model) {
         return Vec::new();
     }
     let here = match model.screen {
-        Screen::Topics if model.messages.is_some() => model.messages.as_ref().map(|messages| &*messages.topic),
+        Screen::Topics if model.records.is_some() => model.records.as_ref().map(|messages| &*messages.topic),
         Screen::Topics => model.topics.list.selected.as_deref(),
         _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
     };
-    let topic = here.filter(|_| kind != FormKind::NewTopic).unwrap_or_default().to_owned();
-    model.overlays.push(Overlay::Form(Box::new(TopicForm::new(kind, &topic, &model.view))));
+    let topic = here.filter(|_| kind != TopicFormKind::NewTopic).unwrap_or_default().to_owned();
+    model.overlays.push(Dialog::Form(Box::new(TopicForm::new(kind, &topic, &model.view))));
     vec![Cmd::RequestTopics(String::new())]
 }
 
@@ -375,7 +378,7 @@ pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Resolves lines: the console runs its own commands, and all others go to the cluster (after a question, if they are
+/// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
 /// destructive).
 fn resolve_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
@@ -384,15 +387,15 @@ fn resolve_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
             Cmd::Run(line) => out.extend(run_line(model, line.trim().trim_start_matches(':').trim())),
             // The tab of the open screen goes one step back.
             Cmd::Open(screen) if screen == model.screen => {}
-            Cmd::Open(screen) => out.extend(press_key(model, screen.digit())),
+            Cmd::Open(screen) => out.extend(press_key(model, screen.tab_key())),
             other => out.push(other),
         }
     }
     time::drop_cmds_in_past(model, &mut out);
     for cmd in &mut out {
-        match (cmd, &mut model.messages) {
+        match (cmd, &mut model.records) {
             (Cmd::OpenTail(topic, _), _) => {
-                model.overlays.push(Overlay::Tail(Box::new(tail::TailDialog::new(topic.clone()))));
+                model.overlays.push(Dialog::Tail(Box::new(tail::TopicTailDialog::new(topic.clone()))));
             }
             // The dialog has used the reader of the records below it.
             (cmd @ Cmd::CloseTail, Some(messages)) => {
@@ -410,15 +413,15 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
     let command = match commands::parse(line) {
         Some(Err(reason)) => {
             match model.overlays.last_mut() {
-                Some(Overlay::Palette(palette)) => palette.show_error(reason),
-                _ => show_toast(model, HeadlineLevel::Bad, reason, String::new()),
+                Some(Dialog::Palette(palette)) => palette.show_error(reason),
+                _ => show_toast(model, HeadlineSeverity::Bad, reason, String::new()),
             }
             return Vec::new();
         }
         Some(Ok(command)) => Some(command),
         None => None,
     };
-    if matches!(model.overlays.last(), Some(Overlay::Palette(_))) {
+    if matches!(model.overlays.last(), Some(Dialog::Palette(_))) {
         model.overlays.pop();
     }
     model.history.retain(|old| old != line);
@@ -433,7 +436,7 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
 }
 
 /// Copies the bootstrap servers, if there are any.
-pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn copy_bootstrap_servers(model: &mut Model) -> Vec<Cmd> {
     let servers = model.view.host.bootstrap_servers.clone();
     if servers.is_empty() {
         return refuse(model, "A simulated cluster has no address: there is nothing to copy.");
@@ -442,7 +445,7 @@ pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Copies the settings with which a client logs in as a user.
-fn copy_settings(model: &mut Model, client: ClientKind, user: &str) -> Vec<Cmd> {
+fn copy_client_config(model: &mut Model, client: ClientLibrary, user: &str) -> Vec<Cmd> {
     let Some(folder) = &model.view.host.settings else {
         return refuse(model, "The cluster is not secured. Start it with --secure.");
     };
@@ -467,42 +470,42 @@ fn change_theme(model: &mut Model, theme: super::theme::Theme) {
         let colours =
             if theme.depth == super::theme::ColorDepth::Ansi16 { ", in the 16 colours there are" } else { "" };
         let text = format!("The theme is {} already{colours}.", theme.name.name());
-        show_toast(model, HeadlineLevel::Notice, text, String::new());
+        show_toast(model, HeadlineSeverity::Notice, text, String::new());
     }
     model.theme = theme;
 }
 
-fn run_console_command(model: &mut Model, command: LocalCommand) -> Vec<Cmd> {
+fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {
     match command {
-        LocalCommand::Theme(name) => {
+        ConsoleOnlyCommand::Theme(name) => {
             change_theme(model, super::theme::Theme { name, ..model.theme }.with_depth(model.depth))
         }
-        LocalCommand::AnsiColors => change_theme(model, model.theme.with_depth(super::theme::ColorDepth::Ansi16)),
-        LocalCommand::Mouse(on) => {
+        ConsoleOnlyCommand::AnsiColors => change_theme(model, model.theme.with_depth(super::theme::ColorDepth::Ansi16)),
+        ConsoleOnlyCommand::Mouse(on) => {
             model.mouse = on;
             return vec![Cmd::Mouse(on)];
         }
-        LocalCommand::Screenshot(path) => return vec![Cmd::Screenshot(path)],
-        LocalCommand::Record(path) => return vec![Cmd::Record(path)],
-        LocalCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
-        LocalCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
-        LocalCommand::Save { name: None, .. } => faults::open_save_form(model),
-        LocalCommand::Filter(text) => model.cluster.list.filter_by(&text),
-        LocalCommand::Sort(sort) => cluster::sort_by(model, sort),
-        LocalCommand::Legend(on) => {
+        ConsoleOnlyCommand::Screenshot(path) => return vec![Cmd::Screenshot(path)],
+        ConsoleOnlyCommand::Record(path) => return vec![Cmd::Record(path)],
+        ConsoleOnlyCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
+        ConsoleOnlyCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
+        ConsoleOnlyCommand::Save { name: None, .. } => faults::open_save_form(model),
+        ConsoleOnlyCommand::Filter(text) => model.cluster.list.set_filter(&text),
+        ConsoleOnlyCommand::Sort(sort) => cluster::sort_by(model, sort),
+        ConsoleOnlyCommand::Legend(on) => {
             model.legend = on;
             model.keep_selection_in_view();
         }
-        LocalCommand::Motion(on) => model.theme.reduced_motion = !on,
-        LocalCommand::Copy => return copy_servers(model),
-        LocalCommand::CopySettings(client, user) => return copy_settings(model, client, &user),
-        LocalCommand::PartitionDetail { partition: name, offset } => partition::open_at(model, name, offset),
-        LocalCommand::Sql(sql) if sql.is_empty() => return query::open(model, ""),
-        LocalCommand::Sql(sql) => return query::open_and_run(model, &sql),
-        LocalCommand::Learn(None) => model.screen = Screen::Learn,
-        LocalCommand::Learn(Some(lesson)) => return learn::open(model, lesson),
-        LocalCommand::Help => return open_help(model),
-        LocalCommand::Quit => return quit(model),
+        ConsoleOnlyCommand::Motion(on) => model.theme.reduced_motion = !on,
+        ConsoleOnlyCommand::Copy => return copy_bootstrap_servers(model),
+        ConsoleOnlyCommand::CopySettings(client, user) => return copy_client_config(model, client, &user),
+        ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => partition::open_at(model, name, offset),
+        ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => return query::open(model, ""),
+        ConsoleOnlyCommand::Sql(sql) => return query::open_and_run(model, &sql),
+        ConsoleOnlyCommand::Learn(None) => model.screen = Screen::Learn,
+        ConsoleOnlyCommand::Learn(Some(lesson)) => return learn::open(model, lesson),
+        ConsoleOnlyCommand::Help => return open_help(model),
+        ConsoleOnlyCommand::Quit => return quit(model),
     }
     Vec::new()
 }

@@ -8,7 +8,7 @@ use crate::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, Mou
 use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
 use crate::overlays::DialogContext;
-use crate::screens::{Click, Wheel};
+use crate::screens::{MouseClick, MouseWheel};
 use crate::widgets::timeline::TimeAxis;
 use ratatui::layout::Position;
 use std::sync::Arc;
@@ -21,11 +21,11 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
     match mouse.kind {
         MouseEventKind::ScrollUp | MouseEventKind::ScrollDown => {
             let with_control = mouse.modifiers.contains(KeyModifiers::CONTROL);
-            on_wheel(model, Wheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
+            on_wheel(model, MouseWheel { at, is_up: mouse.kind == MouseEventKind::ScrollUp, with_control })
         }
         _ if !model.overlays.is_empty() => Vec::new(),
         MouseEventKind::Down(MouseButton::Left) => on_click(model, at),
-        MouseEventKind::Drag(MouseButton::Left) => match model.dragged {
+        MouseEventKind::Drag(MouseButton::Left) => match model.drag_axis {
             Some(axis) => seek_timeline(model, &axis, mouse.column),
             None => Vec::new(),
         },
@@ -38,15 +38,15 @@ pub(super) fn on_mouse(model: &mut Model, mouse: MouseEvent) -> Vec<Cmd> {
     }
 }
 
-fn on_wheel(model: &mut Model, wheel: Wheel) -> Vec<Cmd> {
+fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
     if let Some(top) = model.overlays.last_mut() {
         let code = if wheel.is_up { KeyCode::Up } else { KeyCode::Down };
         let view = Arc::clone(&model.view);
         let context = DialogContext { terminal: model.area, view: &view, theme: &model.theme };
         let outcome = top.on_key(&KeyEvent::new(code, KeyModifiers::NONE), context);
-        return super::apply_outcome(model, outcome);
+        return super::apply_dialog_response(model, outcome);
     }
-    match model.frame() {
+    match model.layout() {
         Some(frame) => (model.spec().on_wheel)(model, frame, wheel),
         None => Vec::new(),
     }
@@ -59,8 +59,8 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let is_double = model.last_click.as_ref().is_some_and(again);
     model.last_click = if is_double { None } else { Some((now, x, y)) };
     let view = Arc::clone(&model.view);
-    let Some(frame) = model.frame() else { return Vec::new() };
-    model.dragged = None;
+    let Some(frame) = model.layout() else { return Vec::new() };
+    model.drag_axis = None;
     if let Some(digit) = header::tab_at(model, &view, frame, at) {
         return press_key(model, digit);
     }
@@ -70,11 +70,11 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     if frame.timeline.contains(Position { x, y }) {
         model.cluster.pane = ClusterPane::Timeline;
         let axis = TimeAxis::new(frame.timeline, &model.view);
-        model.dragged = Some(axis);
+        model.drag_axis = Some(axis);
         // The view has moved since the first click of a double click.
         return if is_double { Vec::new() } else { seek_timeline(model, &axis, x) };
     }
-    match (model.spec().on_click)(model, frame, Click { at, is_double }) {
+    match (model.spec().on_click)(model, frame, MouseClick { at, is_double }) {
         Some(cmds) => cmds,
         None if y == frame.headline => press_key(model, "w"),
         None => Vec::new(),
@@ -88,9 +88,9 @@ fn seek_timeline(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
         .timeline
         .events
         .iter()
-        .filter_map(|event| Some((axis.column(event.at_ms)?.abs_diff(x), event.id)))
+        .filter_map(|event| Some((axis.column_of(event.at_ms)?.abs_diff(x), event.id)))
         .min();
-    let cmds = super::time::seek(model, axis, x);
+    let cmds = super::time::seek_to_column(model, axis, x);
     if let Some((_, id)) = nearest {
         model.cluster.event = Some(id);
     }

@@ -6,14 +6,14 @@
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
 use super::show_toast;
-use crate::headline::sentence::HeadlineLevel;
-use crate::list::ListMove;
-use crate::model::{ClusterPane, Model, PastPosition};
+use crate::headline::sentence::HeadlineSeverity;
+use crate::list::SelectionMove;
+use crate::model::{ClusterPane, Model, PlaybackPosition};
 use crate::msg::Cmd;
 use crate::numbers::format_time;
 use crate::screens::cluster;
 use crate::widgets::timeline::TimeAxis;
-use kafkarium_command::values::Speed;
+use kafkarium_command::values::SpeedFactor;
 use kafkarium_observer::view::ClockMode;
 
 /// The step of `[` and `]`.
@@ -46,7 +46,7 @@ pub(crate) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
 /// Shows the next view of the recording, or runs a step of a simulated cluster.
 pub(crate) fn step(model: &mut Model) -> Vec<Cmd> {
     let next_ms = model.view.recorded.and_then(|recorded| recorded.next_ms);
-    advance(model, next_ms, "step")
+    seek_forward(model, next_ms, "step")
 }
 
 /// Shows the previous view of the recording, or undoes a step of a simulated cluster.
@@ -55,40 +55,40 @@ pub(crate) fn step_back(model: &mut Model) -> Vec<Cmd> {
         return vec![Cmd::Submit("step --back".to_owned())];
     }
     match model.view.recorded.unwrap_or_default().previous_ms {
-        Some(previous_ms) => go_to(model, previous_ms),
+        Some(previous_ms) => seek_to(model, previous_ms),
         None => toast_nothing_older(model),
     }
     Vec::new()
 }
 
 /// Goes a second back.
-pub(crate) fn second_back(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn seek_second_back(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit("rewind 1s".to_owned())];
     }
-    go_to(model, shown_ms(model).saturating_sub(SECOND_MS));
+    seek_to(model, shown_time_ms(model).saturating_sub(SECOND_MS));
     Vec::new()
 }
 
 /// Goes a second on.
-pub(crate) fn second_forward(model: &mut Model) -> Vec<Cmd> {
-    let then_ms = shown_ms(model) + SECOND_MS;
-    advance(model, Some(then_ms), "run 1s")
+pub(crate) fn seek_second_forward(model: &mut Model) -> Vec<Cmd> {
+    let then_ms = shown_time_ms(model) + SECOND_MS;
+    seek_forward(model, Some(then_ms), "run 1s")
 }
 
 /// Shows a later time of the recording, up to the present. A simulated cluster gets a command.
-fn advance(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
+fn seek_forward(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit(line.to_owned())];
     }
     if model.past.is_some() {
-        advance_to(model, at_ms);
+        seek_forward_to(model, at_ms);
     }
     Vec::new()
 }
 
 /// Starts a new history.
-pub(crate) fn branch(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn branch_history(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("branch".to_owned())]
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
         true => speeds.iter().find(|speed| **speed > now),
         false => speeds.iter().rev().find(|speed| **speed < now),
     };
-    next.map(|&permille| Cmd::Submit(format!("speed {}", Speed { permille }))).into_iter().collect()
+    next.map(|&permille| Cmd::Submit(format!("speed {}", SpeedFactor { permille }))).into_iter().collect()
 }
 
 /// Selects the next or previous event, and shows its time if possible.
@@ -113,7 +113,7 @@ pub(crate) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
         if can.rewind {
             return rewind_to_event(model, is_forward);
         }
-        cluster::move_event(model, is_forward);
+        cluster::select_adjacent_event(model, is_forward);
         return Vec::new();
     }
     let recorded = model.view.recorded.unwrap_or_default();
@@ -128,7 +128,7 @@ pub(crate) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
 }
 
 /// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
-pub(crate) fn go_live(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn go_to_present(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         return_to_present(model);
         return Vec::new();
@@ -138,11 +138,11 @@ pub(crate) fn go_live(model: &mut Model) -> Vec<Cmd> {
     if model.view.is_past() {
         return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
-    if was_on_timeline { Vec::new() } else { (model.spec().on_move)(model, ListMove::Last) }
+    if was_on_timeline { Vec::new() } else { (model.spec().on_move)(model, SelectionMove::Last) }
 }
 
 /// Changes the length of the timeline.
-pub(crate) fn cycle_window(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn cycle_timeline_span(model: &mut Model) -> Vec<Cmd> {
     const WINDOWS_MS: [u64; 6] = [10_000, 30_000, 60_000, 300_000, 900_000, 3_600_000];
     let now = WINDOWS_MS.iter().position(|window| *window == model.cluster.window_ms).unwrap_or(1);
     model.cluster.window_ms = WINDOWS_MS[(now + 1) % WINDOWS_MS.len()];
@@ -168,7 +168,7 @@ fn rewind_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let before = model.view.timeline.events.iter().rev().find(|event| event.at_ms + 1 < now_ms);
     let Some((event, at_ms)) = before.map(|event| (event.id, event.at_ms + 1)) else {
         let how = "Z shows more of the past, [ goes a second back.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, "No event before this on the timeline.".into(), how);
+        show_toast(model, HeadlineSeverity::Notice, "No event before this on the timeline.".into(), how);
         return Vec::new();
     };
     model.rewound_from.push(now_ms);
@@ -188,57 +188,57 @@ pub(super) fn drop_cmds_in_past(model: &mut Model, cmds: &mut Vec<Cmd>) {
     let before = cmds.len();
     cmds.retain(|cmd| !matches!(cmd, Cmd::Submit(_) | Cmd::Produce(_) | Cmd::OpenTail(..) | Cmd::Read(_)));
     if cmds.len() < before {
-        reject_change(model);
+        reject_change_in_past(model);
     }
     cmds.retain(|cmd| !matches!(cmd, Cmd::RequestForecast(_)));
     (model.pending_confirm, model.pending_change) = (None, None);
 }
 
 /// Reports that the past cannot be changed.
-pub(super) fn reject_change(model: &mut Model) {
-    show_toast(model, HeadlineLevel::Notice, "Nothing can be changed in the past.".into(), RETURN_HINT.into());
+pub(super) fn reject_change_in_past(model: &mut Model) {
+    show_toast(model, HeadlineSeverity::Notice, "Nothing can be changed in the past.".into(), RETURN_HINT.into());
 }
 
 /// Whether the past is shown, in which no records can be read. Then a message gives the reason.
 pub(crate) fn reject_read_in_past(model: &mut Model) -> bool {
     let is_past = model.past.is_some();
     if is_past {
-        show_toast(model, HeadlineLevel::Notice, "Records are read in the present only.".into(), RETURN_HINT.into());
+        show_toast(model, HeadlineSeverity::Notice, "Records are read in the present only.".into(), RETURN_HINT.into());
     }
     is_past
 }
 
 fn toast_nothing_older(model: &mut Model) {
-    show_toast(model, HeadlineLevel::Notice, "Nothing older is recorded.".into(), String::new());
+    show_toast(model, HeadlineSeverity::Notice, "Nothing older is recorded.".into(), String::new());
 }
 
 /// The requested time: the view was recorded then, or shortly before.
-fn shown_ms(model: &Model) -> u64 {
+fn shown_time_ms(model: &Model) -> u64 {
     model.past.map_or(model.view.at_ms, |past| past.at_ms)
 }
 
 /// Shows a time of the recording.
-fn go_to(model: &mut Model, at_ms: u64) {
+fn seek_to(model: &mut Model, at_ms: u64) {
     let Some(recorded) = model.view.recorded else { return };
     let at_ms = at_ms.clamp(recorded.first_ms, recorded.last_ms.max(recorded.first_ms));
     let end_ms = model.past.map_or(model.view.at_ms, |past| past.end_ms).max(at_ms);
     // The axis does not move while the time is on it.
     let window_ms = model.cluster.window_ms;
     let end_ms = if at_ms + window_ms <= end_ms { at_ms + window_ms / 2 } else { end_ms };
-    model.past = Some(PastPosition { at_ms, end_ms, played_at_ms: None });
+    model.past = Some(PlaybackPosition { at_ms, end_ms, played_at_ms: None });
     (model.pending_confirm, model.pending_change) = (None, None);
 }
 
-fn advance_to(model: &mut Model, at_ms: Option<u64>) {
+fn seek_forward_to(model: &mut Model, at_ms: Option<u64>) {
     let last_ms = model.view.recorded.map_or(0, |recorded| recorded.last_ms);
     match at_ms.filter(|at_ms| *at_ms < last_ms) {
-        Some(at_ms) => go_to(model, at_ms),
+        Some(at_ms) => seek_to(model, at_ms),
         None => return_to_present(model),
     }
 }
 
 fn go_to_event(model: &mut Model, event: u64, at_ms: u64) {
-    go_to(model, at_ms);
+    seek_to(model, at_ms);
     model.cluster.event = Some(event);
 }
 
@@ -262,14 +262,14 @@ pub(super) fn on_tick(model: &mut Model) {
     if passed_ms == 0 {
         return;
     }
-    advance_to(model, Some(past.at_ms + passed_ms));
+    seek_forward_to(model, Some(past.at_ms + passed_ms));
     if let Some(past) = &mut model.past {
         past.played_at_ms = Some(since_ms + passed_ms);
     }
 }
 
 /// A click on the timeline shows that time, or the present at its right end.
-pub(super) fn seek(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
+pub(super) fn seek_to_column(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         let is_past = model.view.is_past();
@@ -281,9 +281,9 @@ pub(super) fn seek(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
     }
     match axis.time_at(x) {
         Some(at_ms) => {
-            let in_cell = model.view.timeline.events.iter().filter(|event| axis.column(event.at_ms) == Some(x));
+            let in_cell = model.view.timeline.events.iter().filter(|event| axis.column_of(event.at_ms) == Some(x));
             let settled_ms = in_cell.map(|event| event.at_ms + SETTLE_MS).max().unwrap_or(0);
-            advance_to(model, Some(at_ms.max(settled_ms)));
+            seek_forward_to(model, Some(at_ms.max(settled_ms)));
         }
         None => return_to_present(model),
     }
@@ -299,7 +299,7 @@ pub(crate) fn add_mark(model: &mut Model) -> Vec<Cmd> {
         model.marks.remove(0);
     }
     let text = format!("Marked {}; ' goes there.", format_time(&model.view, at_ms, 1));
-    show_toast(model, HeadlineLevel::Good, text, String::new());
+    show_toast(model, HeadlineSeverity::Good, text, String::new());
     Vec::new()
 }
 
@@ -310,7 +310,7 @@ pub(super) fn go_to_mark(model: &mut Model) -> Vec<Cmd> {
     let Some(at_ms) = before.or(model.marks.iter().copied().max()) else { return Vec::new() };
     let can = model.view.host.can;
     if can.recall {
-        go_to(model, at_ms);
+        seek_to(model, at_ms);
     } else if can.rewind {
         return rewind(at_ms);
     }

@@ -8,11 +8,13 @@
 //! │ disk ▆▆▁▁▁▁    41 % │      ╎ R starts it         ╎
 //! ╰─────────────────────╯      ╰╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╯
 //! ```
-//! Invariant: a broker that does not answer has a dashed border, and a text with its state.
+//! Invariant: a broker that does not respond has a dashed border, and a text with its state.
 
 use super::{mark, sparkline};
 use crate::glyphs;
-use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_lag, format_span, format_time};
+use crate::numbers::{
+    UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_duration, format_lag, format_time,
+};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{BrokerCard, BrokerState, ClockMode, ClusterView};
@@ -39,18 +41,18 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
     let port = [styled(card.port.to_string(), theme.fg(ColorRole::Faint))];
     // A simulated broker has no port.
     let has_port = area.width >= 20 && view.host.world.is_none();
-    let facts: &[StyledText<'_>] = if has_port { &port } else { &[] };
-    let inside = pen.draw_border(area, border, silent, &title, facts);
+    let details: &[StyledText<'_>] = if has_port { &port } else { &[] };
+    let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let after = if silent { draw_down(pen, inside, view, card) } else { draw_running(pen, inside, card) };
+    let after = if silent { draw_offline(pen, inside, view, card) } else { draw_running(pen, inside, card) };
     if let Some(rack) = &card.rack {
-        let shown = short_rack(rack, inside.right().saturating_sub(after + 2));
+        let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
         pen.text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
     }
     // At full speed it would flicker.
     let slow = !matches!(view.clock, ClockMode::Live { speed_permille } if speed_permille > 250);
     if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && area.height >= 6 && !silent) {
-        let text = format!(" {} in {} ", wake.why, format_span(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
+        let text = format!(" {} in {} ", wake.why, format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
         if width(&text) + 2 <= area.width {
             pen.text_right(area.x + 1, area.right() - 1, area.bottom() - 1, &text, theme.fg(ColorRole::Faint));
         }
@@ -58,7 +60,7 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
 }
 
 /// A rack's name in this many cells.
-fn short_rack(rack: &str, cells: u16) -> String {
+fn truncate_rack(rack: &str, cells: u16) -> String {
     let named = format!("rack {rack}");
     match cells {
         cells if width(&named) <= cells => named,
@@ -134,8 +136,8 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
             let share = if labelled { format!("{} %", used / 10) } else { format!("{}%", used / 10) };
             let cells = end.saturating_sub(x + 5);
             let full = (u32::from(used.min(1_000)) * u32::from(cells)).div_ceil(1_000) as u16;
-            let at = pen.repeat(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
-            pen.repeat(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
+            let at = pen.repeat_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
+            pen.repeat_glyph(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
             pen.text_right(x, end, y, &share, theme.fg(ColorRole::Text));
         }
         None => {
@@ -148,19 +150,19 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
     }
 }
 
-/// Draws the card of a broker that does not answer.
-fn draw_down(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
+/// Draws the card of a broker that does not respond.
+fn draw_offline(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
     let theme = pen.theme;
     let mark = mark::for_broker(card);
-    let ago = format_span(view.at_ms.saturating_sub(card.since_ms));
+    let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
     let (x, mut y, cells) = (inside.x, inside.y, inside.width);
     let chip = format!(" {} ", mark.label.to_uppercase());
-    // A broker that never answered has been down for an unknown time.
+    // A broker that never responded has been down for an unknown time.
     let was_never_up =
         view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
     let first =
-        pen.styled_text(x, y, cells, &[styled(chip, theme.chip(mark.role)), styled(since, theme.fg(mark.role))]);
+        pen.styled_text(x, y, cells, &[styled(chip, theme.badge(mark.role)), styled(since, theme.fg(mark.role))]);
     y += 1;
     let cause = match &card.state {
         BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.as_str(),
@@ -174,11 +176,11 @@ fn draw_down(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerC
     if inside.height >= 4 {
         match card.fenced_at_ms {
             Some(at) if at > view.at_ms => {
-                let text = format!("fenced in {}", format_span(at - view.at_ms));
+                let text = format!("fenced in {}", format_duration(at - view.at_ms));
                 pen.text(x, y, cells, &text, theme.fg(ColorRole::Lag));
             }
             Some(at) => {
-                let text = format!("fenced at +{}", format_span(at.saturating_sub(card.since_ms)));
+                let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
                 pen.text(x, y, cells, &text, theme.fg(ColorRole::Dim));
             }
             None => {}
@@ -198,7 +200,7 @@ fn draw_down(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerC
 }
 
 /// The two heading rows of a short terminal.
-pub fn draw_short(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
+pub fn draw_compact(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard, selected: bool) {
     let theme = pen.theme;
     let mark = mark::for_broker(card);
     let (x, y, cells) = (area.x, area.y, area.width);
@@ -218,13 +220,13 @@ pub fn draw_short(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Brok
     let after = pen.text(at, y, (x + cells).saturating_sub(at), &leads, theme.fg(ColorRole::Dim));
     if let Some(rack) = &card.rack {
         let end = x + cells.saturating_sub(1);
-        let shown = short_rack(rack, end.saturating_sub(after + 1));
+        let shown = truncate_rack(rack, end.saturating_sub(after + 1));
         // A part of a name is useless here.
         let shown = if shown.ends_with(rack.as_str()) { shown } else { String::new() };
         pen.text_right(after, end, y, &shown, theme.fg(ColorRole::Dim));
     }
     if !card.state.is_responsive() {
-        let ago = format_span(view.at_ms.saturating_sub(card.since_ms));
+        let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
         let was_never_up =
             view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
         let text = if was_never_up { mark.label.to_owned() } else { format!("{} {ago}", mark.label) };

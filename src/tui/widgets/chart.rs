@@ -17,19 +17,19 @@ const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"]
 /// Larger numbers are milliseconds since 1970, for 2001 and later.
 const MIN_TIMESTAMP_MS: f64 = 1e12;
 
-/// A figure.
+/// A data point of a chart.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ChartPoint {
-    /// What it is called.
+    /// Its label.
     pub label: String,
     /// Where it is on a scale of times or numbers, if it is on one.
     pub at: Option<f64>,
-    /// The figure.
+    /// Its value.
     pub value: f64,
 }
 
 /// The position of a date, a time or a number on a scale; a time is in milliseconds since 1970.
-pub fn parse_position(text: &str) -> Option<f64> {
+pub fn parse_x_value(text: &str) -> Option<f64> {
     let padded = if text.len() == "2026-01-31".len() { format!("{text} 00:00") } else { text.to_owned() };
     parse_timestamp(&padded).map(|at_ms| at_ms as f64).or_else(|| text.trim().parse().ok())
 }
@@ -68,12 +68,12 @@ pub fn render_chart(points: &[ChartPoint], title: &str, width: u16, height: u16)
     let scaled: Option<Vec<(f64, f64)>> = points.iter().map(|point| Some((point.at?, point.value))).collect();
     let grows = |points: &Vec<(f64, f64)>| points.len() > 2 && points.windows(2).all(|pair| pair[0].0 < pair[1].0);
     match scaled.filter(grows) {
-        Some(points) => render_line(&points, title, width, height),
-        None => render_bars(points, usize::from(width)),
+        Some(points) => render_line_chart(&points, title, width, height),
+        None => render_bar_chart(points, usize::from(width)),
     }
 }
 
-fn render_bars(points: &[ChartPoint], width: usize) -> Vec<String> {
+fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
     let label = points.iter().map(|point| point.label.width()).max().unwrap_or(0).min(LABEL_MAX);
     let figures: Vec<String> = points.iter().map(|point| format_number(point.value)).collect();
     let figure = figures.iter().map(String::len).max().unwrap_or(0);
@@ -90,7 +90,7 @@ fn render_bars(points: &[ChartPoint], width: usize) -> Vec<String> {
     points.iter().zip(&figures).map(bar).collect()
 }
 
-fn render_line(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<String> {
+fn render_line_chart(points: &[(f64, f64)], title: &str, width: u16, height: u16) -> Vec<String> {
     let ends = |of: fn(&(f64, f64)) -> f64| {
         let least = points.iter().map(of).fold(f64::INFINITY, f64::min);
         [least, points.iter().map(of).fold(f64::NEG_INFINITY, f64::max)]
@@ -125,8 +125,8 @@ mod tests {
 
     #[test]
     fn a_time_in_front_makes_a_line() {
-        assert_eq!(parse_position("2026-01-31"), Some(1_769_817_600_000.0));
-        assert_eq!(parse_position("Berlin"), None);
+        assert_eq!(parse_x_value("2026-01-31"), Some(1_769_817_600_000.0));
+        assert_eq!(parse_x_value("Berlin"), None);
         let point =
             |hour: f64, value| ChartPoint { label: String::new(), at: Some(1_769_817_600_000.0 + hour * 3.6e6), value };
         let drawn = render_chart(&[point(0.0, 1.0), point(1.0, 4.0), point(2.0, 2.0)], "orders", 60, 17).join("\n");

@@ -5,13 +5,13 @@
 //! ```
 //! Not here: the actions, and the row's content while the user types or confirms.
 
-use crate::layout::FrameLayout;
+use crate::layout::ScreenLayout;
 use crate::pen::{Pen, styled, width};
 use crate::theme::ColorRole;
 
 /// The rest of a hint row beside `:` and `?`.
 #[derive(Debug, Clone, Copy)]
-pub struct HintRow {
+pub struct KeyHintRow {
     /// The first cell.
     pub x: u16,
     /// The row.
@@ -20,9 +20,9 @@ pub struct HintRow {
     pub until: u16,
 }
 
-impl HintRow {
+impl KeyHintRow {
     /// Begins a screen's hint row.
-    pub fn begin(pen: &mut Pen<'_>, frame: FrameLayout) -> HintRow {
+    pub fn begin(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
         let theme = pen.theme;
         let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
         let tail = [
@@ -31,7 +31,7 @@ impl HintRow {
             styled("?", theme.bold(ColorRole::Focus)),
             styled(" help", theme.fg(ColorRole::Dim)),
         ];
-        HintRow { x, y, until: pen.styled_text_right(x, end, y, &tail) }
+        KeyHintRow { x, y, until: pen.styled_text_right(x, end, y, &tail) }
     }
 
     /// Draws keys with their words, the most useful first, as many as fit.

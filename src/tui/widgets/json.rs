@@ -8,16 +8,16 @@
 use crate::theme::ColorRole;
 
 /// A line: pieces of text with their roles.
-pub type JsonLine = Vec<(ColorRole, String)>;
+pub type StyledJsonLine = Vec<(ColorRole, String)>;
 
 /// Objects and lists of at most this many cells stay on one line.
 const INLINE_MAX_CELLS: usize = 40;
 
 /// The lines of a JSON text; `None` if it is invalid.
-pub fn pretty_lines(text: &str) -> Option<Vec<JsonLine>> {
+pub fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
     serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
     let tokens = tokenize(text);
-    let mut lines = vec![JsonLine::new()];
+    let mut lines = vec![StyledJsonLine::new()];
     let mut depth = 0;
     let mut at = 0;
     while at < tokens.len() {
@@ -67,12 +67,12 @@ pub fn format_inline(text: &str) -> Option<String> {
     is_json.then(|| tokenize(text).into_iter().map(word).collect())
 }
 
-fn new_line(lines: &mut Vec<JsonLine>, depth: usize) {
+fn new_line(lines: &mut Vec<StyledJsonLine>, depth: usize) {
     lines.push(vec![(ColorRole::Text, "  ".repeat(depth))]);
 }
 
 /// Writes parts on the last line, with a blank after each colon and comma between them.
-fn push_tokens(lines: &mut [JsonLine], tokens: &[(ColorRole, String)]) {
+fn push_tokens(lines: &mut [StyledJsonLine], tokens: &[(ColorRole, String)]) {
     let Some(line) = lines.last_mut() else { return };
     for (index, (role, token)) in tokens.iter().enumerate() {
         let is_last = index + 1 == tokens.len();
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     fn pretty(text: &str) -> Option<String> {
-        let line = |line: &JsonLine| line.iter().map(|(_, token)| token.as_str()).collect::<String>();
+        let line = |line: &StyledJsonLine| line.iter().map(|(_, token)| token.as_str()).collect::<String>();
         pretty_lines(text).map(|lines| lines.iter().map(line).collect::<Vec<_>>().join("\n"))
     }
 
@@ -172,7 +172,7 @@ mod tests {
 
     /// The shown text is the same JSON.
     #[test]
-    fn it_is_the_same_json_still() {
+    fn formatting_does_not_change_the_value() {
         for text in [
             r#"{"a":{"b":{"c":[1,2,[3,[4]]]},"long":"0123456789012345678901234567890123456789"},"d":null}"#,
             r#"["\\",{"":-1.5e3}]"#,

@@ -7,11 +7,11 @@
 //! Not here: offsets, which the Partition screen shows.
 
 use super::mark;
-use crate::layout::BarShape;
+use crate::layout::LogBarLayout;
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::{glyphs, numbers};
-use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
+use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaStatus, ReplicaView};
 use ratatui::style::{Modifier, Style};
 
 /// The records in a bar of this row: 64, 256, 1,024 … so that the worst lag fits.
@@ -37,7 +37,7 @@ fn records_shown(row: &PartitionRow) -> u64 {
 
 /// How a bar is divided, in cells from the left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct BarSegments {
+pub struct LogBarSegments {
     /// Below the high watermark.
     pub committed: u16,
     /// Above the high watermark: not committed.
@@ -49,8 +49,8 @@ pub struct BarSegments {
 }
 
 /// Divides `cells` cells for one replica of a row whose bars show `scale` records.
-pub fn split_bar(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u16) -> BarSegments {
-    let (Some(row_end), Some(end)) = (row.log_end(), replica.log_end) else { return BarSegments::default() };
+pub fn compute_segments(row: &PartitionRow, replica: &ReplicaView, scale: u64, cells: u16) -> LogBarSegments {
+    let (Some(row_end), Some(end)) = (row.log_end(), replica.log_end) else { return LogBarSegments::default() };
     let in_cells = |records: u64, at_least_one: bool| -> u16 {
         let share = (u128::from(records) * u128::from(cells) + u128::from(scale) / 2) / u128::from(scale);
         let least = u16::from(at_least_one && records > 0);
@@ -58,22 +58,30 @@ pub fn split_bar(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u1
     };
     let length = row_end.saturating_sub(row.log_start).max(0) as u64;
     let filled = in_cells(length.min(scale), true).min(cells);
-    let out_of_sync = replica.role != ReplicaRole::InSync && replica.role != ReplicaRole::Leader;
+    let out_of_sync = replica.role != ReplicaStatus::InSync && replica.role != ReplicaStatus::Leader;
     let missing = in_cells(replica.behind, out_of_sync).min(filled);
     let divergent = in_cells(replica.to_truncate, true).min(cells - filled.min(cells) + missing);
     let own = filled - missing;
     let above_records = row.high_watermark.map_or(0, |hw| end.saturating_sub(hw).max(0) as u64);
     let above_records = above_records.saturating_sub(replica.to_truncate);
-    let uncommitted = in_cells(above_records, replica.role == ReplicaRole::Leader).min(own);
-    BarSegments { committed: own - uncommitted, uncommitted, divergent, missing: missing.saturating_sub(divergent) }
+    let uncommitted = in_cells(above_records, replica.role == ReplicaStatus::Leader).min(own);
+    LogBarSegments { committed: own - uncommitted, uncommitted, divergent, missing: missing.saturating_sub(divergent) }
 }
 
 /// Draws one replica at (`x`, `y`): symbol, bar, lag. `flash` inverts the symbol (the leader is new).
-pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, shape: BarShape, row: &PartitionRow, replica: &ReplicaBar, flash: bool) {
+pub fn draw(
+    pen: &mut Pen<'_>,
+    x: u16,
+    y: u16,
+    shape: LogBarLayout,
+    row: &PartitionRow,
+    replica: &ReplicaView,
+    flash: bool,
+) {
     let healthy = row.severity == PartitionSeverity::Healthy;
     let mark = mark::for_replica(replica.role);
     let blocks_watermark = row.severity == PartitionSeverity::Stalled
-        && replica.role == ReplicaRole::InSync
+        && replica.role == ReplicaStatus::InSync
         && replica.log_end.is_some()
         && replica.log_end <= row.high_watermark;
     let strong = if blocks_watermark { ColorRole::Lag } else { mark.role };
@@ -83,34 +91,34 @@ pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, shape: BarShape, row: &PartitionR
         glyph_style = glyph_style.add_modifier(Modifier::REVERSED | Modifier::BOLD);
     }
     let at = pen.text(x, y, 1, mark.glyph, glyph_style) + shape.gap;
-    draw_bar(pen, at, y, split_bar(row, replica, records_shown(row), shape.bar), role);
+    draw_bar(pen, at, y, compute_segments(row, replica, records_shown(row), shape.bar), role);
     let (text, style) = lag_label(pen, shape, replica, role, healthy, blocks_watermark);
     pen.text_right(at + shape.bar, x + shape.width, y, &text, style);
 }
 
-fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: BarSegments, role: ColorRole) {
+fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: LogBarSegments, role: ColorRole) {
     let theme = pen.theme;
-    let at = pen.repeat(x, y, cells.committed, glyphs::COMMITTED, theme.fg(role));
-    let at = pen.repeat(at, y, cells.uncommitted, glyphs::ABOVE_HW, theme.fg(role.dimmed()));
-    let at = pen.repeat(at, y, cells.divergent, glyphs::CUT, theme.fg(ColorRole::Dead));
-    pen.repeat(at, y, cells.missing, glyphs::MISSING, theme.fg(ColorRole::Faint));
+    let at = pen.repeat_glyph(x, y, cells.committed, glyphs::COMMITTED, theme.fg(role));
+    let at = pen.repeat_glyph(at, y, cells.uncommitted, glyphs::ABOVE_HW, theme.fg(role.dimmed()));
+    let at = pen.repeat_glyph(at, y, cells.divergent, glyphs::CUT, theme.fg(ColorRole::Dead));
+    pen.repeat_glyph(at, y, cells.missing, glyphs::MISSING, theme.fg(ColorRole::Faint));
 }
 
 fn lag_label(
     pen: &Pen<'_>,
-    shape: BarShape,
-    replica: &ReplicaBar,
+    shape: LogBarLayout,
+    replica: &ReplicaView,
     role: ColorRole,
     healthy: bool,
     blocks_watermark: bool,
 ) -> (String, Style) {
     let theme = pen.theme;
     match replica.role {
-        ReplicaRole::Leader if shape.long_labels => ("leader".into(), theme.fg(role)),
-        ReplicaRole::Leader => ("lead".into(), theme.fg(role)),
-        ReplicaRole::LastComplete => ("last".into(), theme.fg(ColorRole::Dead)),
-        ReplicaRole::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Faint)),
-        ReplicaRole::InSync if !blocks_watermark => {
+        ReplicaStatus::Leader if shape.long_labels => ("leader".into(), theme.fg(role)),
+        ReplicaStatus::Leader => ("lead".into(), theme.fg(role)),
+        ReplicaStatus::LastComplete => ("last".into(), theme.fg(ColorRole::Dead)),
+        ReplicaStatus::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Faint)),
+        ReplicaStatus::InSync if !blocks_watermark => {
             let style =
                 if healthy || replica.behind == 0 { theme.fg(ColorRole::Faint) } else { theme.fg(ColorRole::Dim) };
             (numbers::format_lag(replica.behind), style)
@@ -123,12 +131,12 @@ fn lag_label(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::view::{BrokerId, FoldedPartitions, PartitionName};
+    use kafkarium_observer::view::{BrokerId, CollapsedPartitions, PartitionName};
 
-    fn row(replicas: Vec<ReplicaBar>, high_watermark: i64) -> PartitionRow {
+    fn row(replicas: Vec<ReplicaView>, high_watermark: i64) -> PartitionRow {
         PartitionRow {
             name: PartitionName::new("orders", 0),
-            folded: FoldedPartitions::default(),
+            folded: CollapsedPartitions::default(),
             severity: PartitionSeverity::MissingCopy,
             leader: Some(BrokerId(1)),
             leader_epoch: 3,
@@ -146,9 +154,9 @@ mod tests {
         }
     }
 
-    fn replica(broker: i32, role: ReplicaRole, log_end: i64, behind: u64) -> ReplicaBar {
-        let in_isr = matches!(role, ReplicaRole::Leader | ReplicaRole::InSync);
-        ReplicaBar {
+    fn replica(broker: i32, role: ReplicaStatus, log_end: i64, behind: u64) -> ReplicaView {
+        let in_isr = matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync);
+        ReplicaView {
             broker: BrokerId(broker),
             role,
             log_start: 0,
@@ -161,46 +169,48 @@ mod tests {
 
     #[test]
     fn the_worst_lag_fits() {
-        let mut row = row(vec![replica(1, ReplicaRole::Leader, 5_000, 0)], 4_990);
+        let mut row = row(vec![replica(1, ReplicaStatus::Leader, 5_000, 0)], 4_990);
         assert_eq!(scale(&row), 64);
-        row.replicas.push(replica(2, ReplicaRole::Dead, 4_700, 300));
+        row.replicas.push(replica(2, ReplicaStatus::Dead, 4_700, 300));
         assert_eq!(scale(&row), 1_024);
     }
 
     #[test]
     fn a_replica_out_of_sync_and_behind_shows_it() {
-        let row =
-            row(vec![replica(1, ReplicaRole::Leader, 5_000, 0), replica(2, ReplicaRole::OutOfSync, 4_999, 1)], 4_999);
-        let leader = split_bar(&row, &row.replicas[0], 1_024, 10);
-        assert_eq!(leader, BarSegments { committed: 9, uncommitted: 1, divergent: 0, missing: 0 });
+        let row = row(
+            vec![replica(1, ReplicaStatus::Leader, 5_000, 0), replica(2, ReplicaStatus::OutOfSync, 4_999, 1)],
+            4_999,
+        );
+        let leader = compute_segments(&row, &row.replicas[0], 1_024, 10);
+        assert_eq!(leader, LogBarSegments { committed: 9, uncommitted: 1, divergent: 0, missing: 0 });
         assert_eq!(
-            split_bar(&row, &row.replicas[1], 1_024, 10),
-            BarSegments { committed: 9, uncommitted: 0, divergent: 0, missing: 1 }
+            compute_segments(&row, &row.replicas[1], 1_024, 10),
+            LogBarSegments { committed: 9, uncommitted: 0, divergent: 0, missing: 1 }
         );
     }
 
     #[test]
     fn a_log_shorter_than_the_scale_fills_the_leaders_bar() {
-        let row = row(vec![replica(1, ReplicaRole::Leader, 400, 0), replica(2, ReplicaRole::Dead, 100, 300)], 400);
+        let row = row(vec![replica(1, ReplicaStatus::Leader, 400, 0), replica(2, ReplicaStatus::Dead, 100, 300)], 400);
         assert_eq!((scale(&row), records_shown(&row)), (1_024, 400));
         assert_eq!(
-            split_bar(&row, &row.replicas[0], records_shown(&row), 8),
-            BarSegments { committed: 8, ..BarSegments::default() }
+            compute_segments(&row, &row.replicas[0], records_shown(&row), 8),
+            LogBarSegments { committed: 8, ..LogBarSegments::default() }
         );
         assert_eq!(
-            split_bar(&row, &row.replicas[1], records_shown(&row), 8),
-            BarSegments { committed: 2, missing: 6, ..BarSegments::default() }
+            compute_segments(&row, &row.replicas[1], records_shown(&row), 8),
+            LogBarSegments { committed: 2, missing: 6, ..LogBarSegments::default() }
         );
     }
 
     #[test]
     fn an_empty_log_is_an_empty_bar_and_a_short_one_grows_from_the_left() {
-        let empty = row(vec![replica(1, ReplicaRole::Leader, 0, 0)], 0);
-        assert_eq!(split_bar(&empty, &empty.replicas[0], 64, 8), BarSegments::default());
-        let short = row(vec![replica(1, ReplicaRole::Leader, 16, 0)], 16);
+        let empty = row(vec![replica(1, ReplicaStatus::Leader, 0, 0)], 0);
+        assert_eq!(compute_segments(&empty, &empty.replicas[0], 64, 8), LogBarSegments::default());
+        let short = row(vec![replica(1, ReplicaStatus::Leader, 16, 0)], 16);
         assert_eq!(
-            split_bar(&short, &short.replicas[0], 64, 8),
-            BarSegments { committed: 2, ..BarSegments::default() }
+            compute_segments(&short, &short.replicas[0], 64, 8),
+            LogBarSegments { committed: 2, ..LogBarSegments::default() }
         );
     }
 
@@ -208,11 +218,11 @@ mod tests {
     #[test]
     fn a_bar_never_overflows() {
         for (end, behind, to_cut, hw) in [(i64::MAX, u64::MAX, 9, 0), (10, 0, u64::MAX, 0), (0, 70, 5, i64::MIN)] {
-            let mut bar = replica(2, ReplicaRole::Truncating, end, behind);
+            let mut bar = replica(2, ReplicaStatus::Truncating, end, behind);
             bar.to_truncate = to_cut;
-            let row = row(vec![replica(1, ReplicaRole::Leader, 100, 0), bar.clone()], hw);
+            let row = row(vec![replica(1, ReplicaStatus::Leader, 100, 0), bar.clone()], hw);
             for cells in 0..20 {
-                let parts = split_bar(&row, &bar, scale(&row), cells);
+                let parts = compute_segments(&row, &bar, scale(&row), cells);
                 assert!(
                     parts.committed + parts.uncommitted + parts.divergent + parts.missing <= cells,
                     "{parts:?} in {cells}"

@@ -3,26 +3,27 @@
 //! Invariant: every state has a symbol and a word, so no state depends on colour alone.
 
 use crate::glyphs;
-use crate::numbers::{format_count, plural};
+use crate::numbers::{format_count, pluralize};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerState, EventKind, FaultKind, FoldedPartitions, PartitionSeverity, QuorumRole, ReplicaRole,
+    BrokerCard, BrokerState, CollapsedPartitions, FaultKind, PartitionSeverity, QuorumRoleView, ReplicaStatus,
+    TimelineEventKind,
 };
 
 /// The look and name of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StatusMark {
+pub struct StatusIndicator {
     pub role: ColorRole,
     pub glyph: &'static str,
     pub label: &'static str,
 }
 
-const fn mark(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusMark {
-    StatusMark { role, glyph, label }
+const fn mark(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
+    StatusIndicator { role, glyph, label }
 }
 
 /// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
-pub fn for_broker(card: &BrokerCard) -> StatusMark {
+pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultKind::Cut) {
             Some(chip) => for_fault(chip.kind),
@@ -41,16 +42,16 @@ pub fn for_broker(card: &BrokerCard) -> StatusMark {
 }
 
 /// The role of a broker in the quorum; `None` for an observer.
-pub fn for_quorum_role(role: QuorumRole) -> Option<StatusMark> {
+pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
     match role {
-        QuorumRole::Observer => None,
-        QuorumRole::Voter => Some(mark(ColorRole::Faint, glyphs::VOTER, "voter")),
-        QuorumRole::Candidate => Some(mark(ColorRole::Lead, glyphs::VOTER, "candidate")),
-        QuorumRole::Controller => Some(mark(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
+        QuorumRoleView::Observer => None,
+        QuorumRoleView::Voter => Some(mark(ColorRole::Faint, glyphs::VOTER, "voter")),
+        QuorumRoleView::Candidate => Some(mark(ColorRole::Lead, glyphs::VOTER, "candidate")),
+        QuorumRoleView::Controller => Some(mark(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
     }
 }
 
-pub fn for_fault(kind: FaultKind) -> StatusMark {
+pub fn for_fault(kind: FaultKind) -> StatusIndicator {
     match kind {
         FaultKind::Down => mark(ColorRole::Dead, glyphs::DEAD, "down"),
         FaultKind::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
@@ -64,7 +65,7 @@ pub fn for_fault(kind: FaultKind) -> StatusMark {
 }
 
 /// The state of a partition.
-pub fn for_severity(severity: PartitionSeverity) -> StatusMark {
+pub fn for_severity(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
         PartitionSeverity::NoLeader => mark(ColorRole::Dead, glyphs::DEAD, "no leader"),
         PartitionSeverity::Stalled => mark(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
@@ -74,7 +75,7 @@ pub fn for_severity(severity: PartitionSeverity) -> StatusMark {
 }
 
 /// `50 partitions, 31 under-replicated`: the text of a topic with a single row.
-pub fn format_folded(folded: FoldedPartitions) -> String {
+pub fn format_folded_topic(folded: CollapsedPartitions) -> String {
     let (short, all) =
         (for_severity(PartitionSeverity::MissingCopy).label, for_severity(PartitionSeverity::Healthy).label);
     let how = if folded.under_replicated == 0 {
@@ -82,19 +83,19 @@ pub fn format_folded(folded: FoldedPartitions) -> String {
     } else {
         format!("{} {short}", format_count(folded.under_replicated.into()))
     };
-    format!("{}, {how}", plural(folded.partitions.into(), "partition"))
+    format!("{}, {how}", pluralize(folded.partitions.into(), "partition"))
 }
 
-pub fn for_replica(role: ReplicaRole) -> StatusMark {
+pub fn for_replica(role: ReplicaStatus) -> StatusIndicator {
     match role {
-        ReplicaRole::Leader => mark(ColorRole::Lead, glyphs::LEADER, "leader"),
-        ReplicaRole::InSync => mark(ColorRole::Sync, glyphs::ALIVE, "in sync"),
-        ReplicaRole::OutOfSync => mark(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
-        ReplicaRole::CatchingUp => mark(ColorRole::Lag, glyphs::STARTING, "catching up"),
-        ReplicaRole::Truncating => mark(ColorRole::Lag, glyphs::STARTING, "truncating"),
-        ReplicaRole::Dead => mark(ColorRole::Dead, glyphs::DEAD, "dead"),
-        ReplicaRole::LastComplete => mark(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
-        ReplicaRole::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        ReplicaStatus::Leader => mark(ColorRole::Lead, glyphs::LEADER, "leader"),
+        ReplicaStatus::InSync => mark(ColorRole::Sync, glyphs::ALIVE, "in sync"),
+        ReplicaStatus::OutOfSync => mark(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
+        ReplicaStatus::CatchingUp => mark(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaStatus::Truncating => mark(ColorRole::Lag, glyphs::STARTING, "truncating"),
+        ReplicaStatus::Dead => mark(ColorRole::Dead, glyphs::DEAD, "dead"),
+        ReplicaStatus::LastComplete => mark(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
+        ReplicaStatus::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
     }
 }
 
@@ -108,8 +109,8 @@ pub enum TimelineLane {
 }
 
 /// The lane of an event.
-pub fn timeline_lane(kind: EventKind) -> TimelineLane {
-    use EventKind as K;
+pub fn timeline_lane(kind: TimelineEventKind) -> TimelineLane {
+    use TimelineEventKind as K;
     match kind {
         K::BrokerDied
         | K::BrokerStopped
@@ -147,8 +148,8 @@ pub fn timeline_lane(kind: EventKind) -> TimelineLane {
 }
 
 /// The importance of an event among others of the same time.
-pub fn event_priority(kind: EventKind) -> u8 {
-    use EventKind as K;
+pub fn event_priority(kind: TimelineEventKind) -> u8 {
+    use TimelineEventKind as K;
     match kind {
         K::RecordsLost | K::BrokerDied => 9,
         K::LeaderLost | K::ControllerLost => 8,
@@ -162,8 +163,8 @@ pub fn event_priority(kind: EventKind) -> u8 {
 }
 
 /// The look and name of an event.
-pub fn for_event(kind: EventKind) -> StatusMark {
-    use EventKind as K;
+pub fn for_event(kind: TimelineEventKind) -> StatusIndicator {
+    use TimelineEventKind as K;
     match kind {
         K::BrokerDied => mark(ColorRole::Dead, glyphs::DEAD, "died"),
         K::GroupRebalances => mark(ColorRole::Lag, glyphs::STARTING, "rebalances"),

@@ -5,7 +5,7 @@
 //!
 //! Not here: what is drawn on it.
 
-use kafkarium_observer::view::{PartitionDetailView, ReplicaRole};
+use kafkarium_observer::view::{PartitionDetailView, ReplicaStatus};
 
 /// The possible numbers of offsets in a cell: 1, 2, 5, 10 … 5 × 10¹¹.
 const STEPS: [u64; 36] = steps();
@@ -42,7 +42,7 @@ pub struct OffsetAxis {
 }
 
 impl OffsetAxis {
-    fn step(&self) -> i64 {
+    fn offsets_per_cell(&self) -> i64 {
         i64::try_from(self.per_cell.max(1)).unwrap_or(i64::MAX)
     }
 
@@ -52,7 +52,8 @@ impl OffsetAxis {
 
     /// The offset after the last cell.
     pub fn end_offset(&self) -> i64 {
-        self.from.saturating_add(self.step().saturating_mul(i64::from(self.cells / self.cells_per_offset())))
+        self.from
+            .saturating_add(self.offsets_per_cell().saturating_mul(i64::from(self.cells / self.cells_per_offset())))
     }
 
     /// The column after the last cell.
@@ -61,28 +62,29 @@ impl OffsetAxis {
     }
 
     /// The column of an offset, if it is visible.
-    pub fn column(&self, offset: i64) -> Option<u16> {
-        let cell =
-            u16::try_from((offset - self.from).div_euclid(self.step())).ok()?.checked_mul(self.cells_per_offset())?;
+    pub fn column_of(&self, offset: i64) -> Option<u16> {
+        let cell = u16::try_from((offset - self.from).div_euclid(self.offsets_per_cell()))
+            .ok()?
+            .checked_mul(self.cells_per_offset())?;
         (offset >= self.from && cell < self.cells).then(|| self.x + cell)
     }
 
     /// The visible columns from an offset up to the one before another; empty if there are none.
-    pub fn columns(&self, from: i64, to: i64) -> std::ops::Range<u16> {
+    pub fn columns_of(&self, from: i64, to: i64) -> std::ops::Range<u16> {
         let within = |offset: i64, up: i64| {
-            let cell = (offset.saturating_sub(self.from).saturating_add(up)).div_euclid(self.step());
+            let cell = (offset.saturating_sub(self.from).saturating_add(up)).div_euclid(self.offsets_per_cell());
             let cell = cell.saturating_mul(i64::from(self.cells_per_offset()));
             self.x + u16::try_from(cell.clamp(0, i64::from(self.cells))).unwrap_or(self.cells)
         };
         // A range includes the cells that it partly covers.
-        within(from, 0)..within(to.max(from), self.step() - 1)
+        within(from, 0)..within(to.max(from), self.offsets_per_cell() - 1)
     }
 
     /// The first offset of a column.
     #[cfg(test)]
-    fn offset(&self, column: u16) -> i64 {
+    fn offset_at(&self, column: u16) -> i64 {
         self.from.saturating_add(
-            self.step().saturating_mul(i64::from(column.saturating_sub(self.x) / self.cells_per_offset())),
+            self.offsets_per_cell().saturating_mul(i64::from(column.saturating_sub(self.x) / self.cells_per_offset())),
         )
     }
 
@@ -108,8 +110,8 @@ pub fn zoom_in(now: u64) -> u64 {
 /// seconds. `before` is kept if it fits, so that the scale is stable.
 pub fn auto_scale(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
-    let of_replica = |replica: &kafkarium_observer::view::ReplicaDetail| {
-        let counts = !matches!(replica.role, ReplicaRole::Dead | ReplicaRole::Suspended);
+    let of_replica = |replica: &kafkarium_observer::view::ReplicaLogView| {
+        let counts = !matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::Suspended);
         replica.diverges_at.or(replica.log_end.filter(|_| counts))
     };
     let marks = [view.high_watermark, view.last_stable_offset];
@@ -137,7 +139,7 @@ pub fn is_short_log(view: &PartitionDetailView, cells: u16) -> bool {
 }
 
 /// The start of the axis while it follows the end.
-pub fn follow_start(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
+pub fn start_when_following(view: &PartitionDetailView, cells: u16, per_cell: u64) -> i64 {
     let end = max_log_end(view);
     let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX / 4);
     let jump = (length / 4).max(1);
@@ -162,34 +164,37 @@ mod tests {
     fn offsets_have_columns_and_columns_offsets() {
         let axis = axis(1);
         assert_eq!(
-            (axis.column(1_000), axis.column(1_099), axis.column(1_100), axis.column(999)),
+            (axis.column_of(1_000), axis.column_of(1_099), axis.column_of(1_100), axis.column_of(999)),
             (Some(10), Some(109), None, None)
         );
-        assert_eq!((axis.offset(10), axis.offset(109), axis.end_offset()), (1_000, 1_099, 1_100));
+        assert_eq!((axis.offset_at(10), axis.offset_at(109), axis.end_offset()), (1_000, 1_099, 1_100));
         let coarse = super::tests::axis(20);
-        assert_eq!((coarse.column(1_019), coarse.column(1_020), coarse.offset(11)), (Some(10), Some(11), 1_020));
+        assert_eq!(
+            (coarse.column_of(1_019), coarse.column_of(1_020), coarse.offset_at(11)),
+            (Some(10), Some(11), 1_020)
+        );
     }
 
     #[test]
     fn a_range_includes_cells_that_it_partly_covers() {
         let axis = axis(10);
-        assert_eq!(axis.columns(1_000, 1_031), 10..14);
-        assert_eq!(axis.columns(500, 1_030), 10..13);
-        assert_eq!(axis.columns(1_990, 9_999), 109..110);
-        assert!(axis.columns(5_000, 6_000).is_empty());
-        assert!(axis.columns(0, 900).is_empty());
-        assert!(axis.columns(1_050, 1_050).is_empty(), "nothing takes no cell");
+        assert_eq!(axis.columns_of(1_000, 1_031), 10..14);
+        assert_eq!(axis.columns_of(500, 1_030), 10..13);
+        assert_eq!(axis.columns_of(1_990, 9_999), 109..110);
+        assert!(axis.columns_of(5_000, 6_000).is_empty());
+        assert!(axis.columns_of(0, 900).is_empty());
+        assert!(axis.columns_of(1_050, 1_050).is_empty(), "nothing takes no cell");
     }
 
     #[test]
     fn a_short_log_s_offsets_take_several_cells_each() {
         let axis = OffsetAxis { x: 10, cells: 50, from: 0, per_cell: 1, cells_per_offset: 8 };
         assert_eq!(
-            (axis.column(0), axis.column(5), axis.column(6), axis.column(7)),
+            (axis.column_of(0), axis.column_of(5), axis.column_of(6), axis.column_of(7)),
             (Some(10), Some(50), Some(58), None)
         );
-        assert_eq!((axis.columns(1, 3), axis.columns(5, 9)), (18..34, 50..60));
-        assert_eq!((axis.offset(17), axis.offset(18), axis.end_offset(), axis.tick_interval()), (0, 1, 6, 2));
+        assert_eq!((axis.columns_of(1, 3), axis.columns_of(5, 9)), (18..34, 50..60));
+        assert_eq!((axis.offset_at(17), axis.offset_at(18), axis.end_offset(), axis.tick_interval()), (0, 1, 6, 2));
     }
 
     #[test]

@@ -12,15 +12,15 @@ pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], styl
     let shown = &history[history.len().saturating_sub(cells as usize)..];
     let top = shown.iter().copied().max().unwrap_or(0).max(1);
     let missing = cells - shown.len() as u16;
-    pen.repeat(x, y, missing, SPARK[0], style);
+    pen.repeat_glyph(x, y, missing, SPARK[0], style);
     for (column, &sample) in (x + missing..).zip(shown) {
         pen.text(column, y, 1, bar_glyph(sample, top), style);
     }
 }
 
 /// Draws `samples` stretched or squeezed over `cells` cells (a squeezed cell shows its largest sample). `style` is
-/// asked for each cell with its value; `None` leaves it empty.
-pub fn draw_stretched(
+/// called for each cell with its value; `None` leaves it empty.
+pub fn draw_resampled(
     pen: &mut Pen<'_>,
     x: u16,
     y: u16,

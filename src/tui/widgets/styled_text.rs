@@ -6,16 +6,16 @@ use crate::pen::{StyledText, styled, width};
 use ratatui::style::Style;
 use std::borrow::Cow;
 
-pub type StyledRow = Vec<StyledText<'static>>;
+pub type StyledLine = Vec<StyledText<'static>>;
 
 /// An unbreakable part: characters between two spaces, in any styles.
 #[derive(Default)]
-struct Word {
-    parts: StyledRow,
+struct StyledWord {
+    parts: StyledLine,
     cells: u16,
 }
 
-impl Word {
+impl StyledWord {
     fn push(&mut self, character: char, style: Style) {
         let mut bytes = [0; 4];
         self.cells += width(character.encode_utf8(&mut bytes));
@@ -24,7 +24,7 @@ impl Word {
 }
 
 /// Adds text to a row, or to its last piece if the style is the same.
-fn append(row: &mut StyledRow, text: &str, style: Style) {
+fn append(row: &mut StyledLine, text: &str, style: Style) {
     match row.last_mut() {
         Some((last, same)) if *same == style => last.to_mut().push_str(text),
         _ => row.push(styled(text.to_owned(), style)),
@@ -32,19 +32,19 @@ fn append(row: &mut StyledRow, text: &str, style: Style) {
 }
 
 /// `pieces` in rows of at most `cells` cells; a word that is too long is broken too.
-pub fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledRow> {
+pub fn wrap(pieces: &[(Cow<'_, str>, Style)], cells: u16) -> Vec<StyledLine> {
     let cells = cells.max(1);
-    let (mut rows, mut used): (Vec<StyledRow>, u16) = (vec![StyledRow::new()], 0);
+    let (mut rows, mut used): (Vec<StyledLine>, u16) = (vec![StyledLine::new()], 0);
     let mut space = None;
-    let mut word = Word::default();
-    let mut put = |word: &mut Word, space: &mut Option<Style>| {
+    let mut word = StyledWord::default();
+    let mut put = |word: &mut StyledWord, space: &mut Option<Style>| {
         let word = std::mem::take(word);
         if word.cells == 0 {
             return;
         }
         let before = space.take().filter(|_| used > 0);
         if used > 0 && used + u16::from(before.is_some()) + word.cells > cells {
-            rows.push(StyledRow::new());
+            rows.push(StyledLine::new());
             used = 0;
         } else if let Some(style) = before {
             append(rows.last_mut().expect("a row"), " ", style);
@@ -76,12 +76,12 @@ mod tests {
     use super::*;
     use ratatui::style::Modifier;
 
-    fn plain_text(rows: &[StyledRow]) -> Vec<String> {
+    fn plain_text(rows: &[StyledLine]) -> Vec<String> {
         rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect()).collect()
     }
 
     #[test]
-    fn words_keep_together_whatever_their_styles_and_keep_them() {
+    fn a_word_with_several_styles_is_not_split() {
         let strong = Style::new().add_modifier(Modifier::BOLD);
         let text =
             [styled("It is the ", Style::new()), styled("leader", strong), styled(", and no other.", Style::new())];
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn words_that_are_too_long_are_broken_and_nothing_is_a_row() {
+    fn long_words_are_broken_and_empty_text_is_one_row() {
         assert_eq!(plain_text(&wrap(&[styled("a bcdefgh", Style::new())], 3)), ["a", "bcd", "efg", "h"]);
         assert_eq!(plain_text(&wrap(&[], 3)), [""]);
     }

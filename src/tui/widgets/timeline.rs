@@ -15,9 +15,9 @@
 use super::mark::{self, TimelineLane};
 use super::sparkline;
 use crate::glyphs;
-use crate::keymap::{Requirement, space_hint};
-use crate::layout::{FrameLayout, WidthClass};
-use crate::numbers::{format_event_time, format_round_span, format_span};
+use crate::keymap::{HostCapability, pause_key_hint};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{ClockMode, ClusterView, TimelineEvent};
@@ -45,32 +45,32 @@ impl TimeAxis {
         TimeAxis { x, end, now_ms: view.timeline.end_ms.max(view.at_ms), window_ms: view.timeline.window_ms.max(1) }
     }
 
-    fn cells(&self) -> u16 {
+    fn width(&self) -> u16 {
         self.end - self.x
     }
 
     /// The last time of a column; `None` right of the axis.
     pub fn time_at(&self, x: u16) -> Option<u64> {
         let from_right = (self.end - 1).checked_sub(x.max(self.x))?;
-        let ago = (u64::from(from_right) * self.window_ms).div_ceil(u64::from(self.cells()));
+        let ago = (u64::from(from_right) * self.window_ms).div_ceil(u64::from(self.width()));
         Some(self.now_ms.saturating_sub(ago))
     }
 
     /// The column of the playhead: the end, or the time in the past that is shown.
-    fn playhead(&self, view: &ClusterView) -> u16 {
-        if view.at_ms >= self.now_ms { self.end } else { self.column(view.at_ms).unwrap_or(self.x) }
+    fn playhead_column(&self, view: &ClusterView) -> u16 {
+        if view.at_ms >= self.now_ms { self.end } else { self.column_of(view.at_ms).unwrap_or(self.x) }
     }
 
     /// The column of a time, if it is visible.
-    pub fn column(&self, at_ms: u64) -> Option<u16> {
+    pub fn column_of(&self, at_ms: u64) -> Option<u16> {
         let ago = self.now_ms.saturating_sub(at_ms);
-        let from_right = u128::from(ago) * u128::from(self.cells()) / u128::from(self.window_ms);
-        (from_right < u128::from(self.cells())).then(|| self.end - 1 - from_right as u16)
+        let from_right = u128::from(ago) * u128::from(self.width()) / u128::from(self.window_ms);
+        (from_right < u128::from(self.width())).then(|| self.end - 1 - from_right as u16)
     }
 }
 
 /// Draws the timeline. `cursor` is the selected event.
-pub fn draw(pen: &mut Pen<'_>, frame: &FrameLayout, view: &ClusterView, cursor: Option<u64>, focused: bool) {
+pub fn draw(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, cursor: Option<u64>, focused: bool) {
     let area = frame.timeline;
     let axis = TimeAxis::new(area, view);
     let chosen = cursor.and_then(|id| view.timeline.events.iter().find(|event| event.id == id));
@@ -87,9 +87,9 @@ pub fn draw(pen: &mut Pen<'_>, frame: &FrameLayout, view: &ClusterView, cursor: 
                 draw_metrics(pen, area, view, axis);
             }
             draw_axis(pen, area.bottom() - 1, view, axis, area);
-            let playhead = pen.theme.bold(clock_role(view));
+            let playhead = pen.theme.bold(clock_color(view));
             for y in area.y + 1..area.bottom() {
-                pen.text(axis.playhead(view), y, 1, glyphs::BAR, playhead);
+                pen.text(axis.playhead_column(view), y, 1, glyphs::BAR, playhead);
             }
         }
     }
@@ -99,7 +99,7 @@ fn is_live(view: &ClusterView) -> bool {
     matches!(view.clock, ClockMode::Live { .. })
 }
 
-fn clock_role(view: &ClusterView) -> ColorRole {
+fn clock_color(view: &ClusterView) -> ColorRole {
     match view.clock {
         ClockMode::Live { .. } => ColorRole::Sync,
         ClockMode::Rewound { .. } if view.host.can.recall => ColorRole::Lead,
@@ -117,7 +117,7 @@ fn clock_label(view: &ClusterView) -> &'static str {
 
 fn draw_title(
     pen: &mut Pen<'_>,
-    frame: &FrameLayout,
+    frame: &ScreenLayout,
     view: &ClusterView,
     chosen: Option<&TimelineEvent>,
     focused: bool,
@@ -132,26 +132,26 @@ fn draw_title(
     if view.timeline.dropped > 0 {
         left.push(styled(format!("  {} facts not shown", view.timeline.dropped), theme.fg(ColorRole::Lag)));
     }
-    let mut facts =
-        vec![styled(format!("{} window", format_round_span(view.timeline.window_ms)), theme.fg(ColorRole::Dim))];
+    let mut details =
+        vec![styled(format!("{} window", format_round_duration(view.timeline.window_ms)), theme.fg(ColorRole::Dim))];
     let recalled = view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. });
-    let space = if recalled { "play" } else { space_hint(view) };
+    let space = if recalled { "play" } else { pause_key_hint(view) };
     let keys = [
-        ("{ }", "event", Requirement::Nothing, true),
-        ("Space", space, Requirement::Pause, true),
-        ("- =", "speed", Requirement::Slow, !recalled),
-        ("End", "live", Requirement::Nothing, chosen.is_some() || !is_live(view)),
+        ("{ }", "event", HostCapability::Nothing, true),
+        ("Space", space, HostCapability::Pause, true),
+        ("- =", "speed", HostCapability::Slow, !recalled),
+        ("End", "live", HostCapability::Nothing, chosen.is_some() || !is_live(view)),
     ];
     for (key, word, need, means_something) in keys {
-        if need.is_met(&view.host) && means_something {
-            facts.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
+        if need.is_available(&view.host) && means_something {
+            details.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
         }
     }
-    if styled_width(&left) + styled_width(&facts) + 4 > area.width {
-        facts.truncate(1);
+    if styled_width(&left) + styled_width(&details) + 4 > area.width {
+        details.truncate(1);
     }
-    let end = area.right().saturating_sub(u16::from(frame.width >= WidthClass::Medium));
-    pen.draw_rule(area.x, end, area.y, &left, &facts);
+    let end = area.right().saturating_sub(u16::from(frame.width >= WidthBreakpoint::Medium));
+    pen.draw_rule(area.x, end, area.y, &left, &details);
 }
 
 /// The selected event, as a sentence with its time.
@@ -160,8 +160,8 @@ pub fn describe_event(pen: &Pen<'_>, view: &ClusterView, event: &TimelineEvent) 
     let mark = mark::for_event(event.kind);
     let moment = format_event_time(view, event);
     let distance = match view.at_ms.checked_sub(event.at_ms) {
-        Some(ago) => format!("  {} ago", format_span(ago)),
-        None => format!("  {} later", format_span(event.at_ms - view.at_ms)),
+        Some(ago) => format!("  {} ago", format_duration(ago)),
+        None => format!("  {} later", format_duration(event.at_ms - view.at_ms)),
     };
     vec![
         styled(format!("  {moment} "), theme.fg(ColorRole::Dim)),
@@ -187,8 +187,8 @@ fn draw_lane(
         TimelineLane::Control => "Control",
     };
     pen.text(area.x + 1, y, 10, label, theme.fg(ColorRole::Dim));
-    let mut taken = vec![false; usize::from(axis.cells())];
-    let playhead = axis.playhead(view);
+    let mut taken = vec![false; usize::from(axis.width())];
+    let playhead = axis.playhead_column(view);
     if let Some(cell) = taken.get_mut(usize::from(playhead - axis.x)) {
         *cell = true;
     }
@@ -197,7 +197,7 @@ fn draw_lane(
         .events
         .iter()
         .filter(|event| mark::timeline_lane(event.kind) == lane)
-        .filter_map(|event| match axis.column(event.at_ms) {
+        .filter_map(|event| match axis.column_of(event.at_ms) {
             Some(column) => Some((event, column)),
             None => event.ongoing.then_some((event, axis.x)),
         })
@@ -239,7 +239,7 @@ fn draw_durations(pen: &mut Pen<'_>, y: u16, axis: TimeAxis, taken: &mut [bool],
     let theme = pen.theme;
     for (event, column) in events.iter().rev() {
         let until = match event.until_ms {
-            Some(until) => axis.column(until).unwrap_or(axis.x),
+            Some(until) => axis.column_of(until).unwrap_or(axis.x),
             None if event.ongoing => axis.end,
             None => continue,
         };
@@ -305,25 +305,25 @@ fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxi
         _ if most > 2 && value * 2 > most => theme.fg(ColorRole::Dead),
         _ => theme.fg(ColorRole::LagLow),
     };
-    sparkline::draw_stretched(pen, axis.x, stalls_y, axis.cells(), &stalls, |value| Some(style(value)));
+    sparkline::draw_resampled(pen, axis.x, stalls_y, axis.width(), &stalls, |value| Some(style(value)));
     let unit = if view.host.attached.is_some() { "records/s" } else { "MB/s in" };
     pen.text(area.x + 1, bytes_y, 10, unit, theme.fg(ColorRole::Dim));
     let style = theme.fg(ColorRole::SyncLow);
-    sparkline::draw_stretched(pen, axis.x, bytes_y, axis.cells(), &view.timeline.bytes_in, |_| Some(style));
+    sparkline::draw_resampled(pen, axis.x, bytes_y, axis.width(), &view.timeline.bytes_in, |_| Some(style));
 }
 
 fn draw_axis(pen: &mut Pen<'_>, y: u16, view: &ClusterView, axis: TimeAxis, area: Rect) {
     let theme = pen.theme;
     let line = theme.fg(ColorRole::Line);
-    pen.repeat(axis.x, y, axis.cells(), "─", line);
-    let ticks = if axis.cells() >= 90 { 6 } else { 3 };
+    pen.repeat_glyph(axis.x, y, axis.width(), "─", line);
+    let ticks = if axis.width() >= 90 { 6 } else { 3 };
     for tick in (1..=ticks).rev() {
         let ago = axis.window_ms * tick / ticks;
-        let x = axis.end - (u64::from(axis.cells()) * tick / ticks) as u16;
-        let text = format!("⊥ −{} ", format_round_span(ago));
+        let x = axis.end - (u64::from(axis.width()) * tick / ticks) as u16;
+        let text = format!("⊥ −{} ", format_round_duration(ago));
         pen.text(x, y, axis.end.saturating_sub(x), &text, theme.fg(ColorRole::Faint));
     }
-    let chip = theme.chip(clock_role(view));
+    let chip = theme.badge(clock_color(view));
     let word = format!(" {} ", clock_label(view));
     pen.text(axis.end + 1, y, area.right().saturating_sub(axis.end + 1), &word, chip);
 }
@@ -339,27 +339,27 @@ fn draw_single_row(
 ) {
     let theme = pen.theme;
     let y = area.y;
-    let chip = theme.chip(clock_role(view));
+    let chip = theme.badge(clock_color(view));
     if let Some(event) = chosen {
         let pieces = describe_event(pen, view, event);
         pen.styled_text(area.x, y, axis.end.saturating_sub(area.x), &pieces);
     } else {
         let label = theme.fg(if focused { ColorRole::Focus } else { ColorRole::Faint });
-        pen.text(area.x + 1, y, 6, &format!("−{}", format_round_span(axis.window_ms)), label);
-        pen.repeat(axis.x, y, axis.cells(), "─", theme.fg(ColorRole::Line));
+        pen.text(area.x + 1, y, 6, &format!("−{}", format_round_duration(axis.window_ms)), label);
+        pen.repeat_glyph(axis.x, y, axis.width(), "─", theme.fg(ColorRole::Line));
         // Of events at the same time, the most important one has the cell.
         let mut events: Vec<&TimelineEvent> = view.timeline.events.iter().collect();
         events.sort_by_key(|event| mark::event_priority(event.kind));
         for event in events {
-            if let Some(column) = axis.column(event.at_ms) {
+            if let Some(column) = axis.column_of(event.at_ms) {
                 let mark = mark::for_event(event.kind);
                 pen.text(column, y, 1, mark.glyph, theme.bold(mark.role));
             }
         }
     }
-    let head = theme.bold(clock_role(view));
-    if chosen.is_none() && axis.playhead(view) < axis.end {
-        pen.text(axis.playhead(view), y, 1, glyphs::BAR, head);
+    let head = theme.bold(clock_color(view));
+    if chosen.is_none() && axis.playhead_column(view) < axis.end {
+        pen.text(axis.playhead_column(view), y, 1, glyphs::BAR, head);
     }
     let x = pen.text(axis.end, y, 1, glyphs::BAR, head);
     let word = clock_label(view);

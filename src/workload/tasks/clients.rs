@@ -1,16 +1,16 @@
 //! The commands that start, control and stop clients on sockets.
 
 use super::consumer::ConsumerTask;
-use super::mover::MoverTask;
+use super::reassigner::ReassignerTask;
 use super::{Workload, lock, one_shot};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::{AnyConsumer, new_member_id};
-use crate::commands::{ConsumerAction, WorkloadClients};
-use crate::consumers::PacedConsumer;
+use crate::commands::{ConsumerControlAction, WorkloadClients};
+use crate::consumers::RateLimitedConsumer;
 use crate::one_shot::{ProduceJob, records_reply};
 use kafkarium_admin::reassignment::Reassigner;
 use kafkarium_client::consumer::ConsumerOptions;
-use kafkarium_command::{BackgroundConsumer, ConsumeOptions, ProduceOptions, Reply};
+use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -33,7 +33,10 @@ impl WorkloadClients for &Workload {
 
     fn produce_once(&mut self, produce: &ProduceOptions) -> Reply {
         let (done, outcome) = mpsc::channel();
-        let written = one_shot::write(self.shared.access(one_shot::CLIENT_ID), ProduceJob::from_command(produce));
+        let written = one_shot::produce_once(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            ProduceJob::from_command(produce),
+        );
         self.runtime.spawn(async move {
             // The caller may have given up.
             let _ = done.send(written.await);
@@ -45,8 +48,8 @@ impl WorkloadClients for &Workload {
         }
     }
 
-    fn start_consumer(&mut self, join: &BackgroundConsumer) -> bool {
-        let mut readers = lock(&self.shared.readers);
+    fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
+        let mut readers = lock(&self.shared.consumers);
         if readers.get(&join.name).is_some_and(ConsumerTask::is_running) {
             return false;
         }
@@ -54,14 +57,14 @@ impl WorkloadClients for &Workload {
         let options =
             ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
         let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
-        let reader = PacedConsumer::from_command(join, consumer, Instant::ZERO);
-        let access = self.shared.access(&join.name);
-        readers.insert(join.name.clone(), ConsumerTask::spawn(&self.runtime, access, reader, join.rate));
+        let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
+        let config = self.shared.connection_config(&join.name);
+        readers.insert(join.name.clone(), ConsumerTask::spawn(&self.runtime, config, reader, join.rate));
         true
     }
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
-        let readers = lock(&self.shared.readers);
+        let readers = lock(&self.shared.consumers);
         let selected =
             readers.iter().filter(|(known, reader)| reader.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
@@ -69,22 +72,23 @@ impl WorkloadClients for &Workload {
         names
     }
 
-    fn control_consumer(&mut self, name: &str, action: ConsumerAction) -> bool {
-        let mut readers = lock(&self.shared.readers);
+    fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
+        let mut readers = lock(&self.shared.consumers);
         let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) else { return false };
         match action {
-            ConsumerAction::Kill => drop(readers.remove(name)),
-            ConsumerAction::Pause => reader.pause(),
-            ConsumerAction::Resume => reader.resume(),
-            ConsumerAction::Slow(rate) => reader.set_rate(rate),
-            ConsumerAction::Acknowledge(with) => return reader.set_acknowledgement(with),
+            ConsumerControlAction::Kill => drop(readers.remove(name)),
+            ConsumerControlAction::Pause => reader.pause(),
+            ConsumerControlAction::Resume => reader.resume(),
+            ConsumerControlAction::Slow(rate) => reader.set_rate(rate),
+            ConsumerControlAction::Acknowledge(with) => return reader.set_acknowledgement(with),
         }
         true
     }
 
     fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
         let (done, outcome) = mpsc::channel();
-        let read = one_shot::read(self.shared.access(one_shot::CLIENT_ID), consume.clone(), self.shared.schemas());
+        let read =
+            one_shot::read(self.shared.connection_config(one_shot::CLIENT_ID), consume.clone(), self.shared.schemas());
         self.runtime.spawn(async move {
             let _ = done.send(read.await);
         });
@@ -96,14 +100,18 @@ impl WorkloadClients for &Workload {
         }
     }
 
-    fn start_mover(&mut self, mover: Reassigner) {
-        let mut movers = lock(&self.movers);
-        movers.retain(MoverTask::is_running);
-        movers.push(MoverTask::spawn(&self.runtime, self.shared.access(one_shot::CLIENT_ID), mover));
+    fn start_reassigner(&mut self, reassigner: Reassigner) {
+        let mut movers = lock(&self.reassigners);
+        movers.retain(ReassignerTask::is_running);
+        movers.push(ReassignerTask::spawn(
+            &self.runtime,
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            reassigner,
+        ));
     }
 
-    fn stop_movers(&mut self) {
-        lock(&self.movers).iter().for_each(MoverTask::stop);
+    fn stop_reassigners(&mut self) {
+        lock(&self.reassigners).iter().for_each(ReassignerTask::stop);
     }
 
     fn on_topic_deleted(&mut self, topic: &str) {

@@ -5,11 +5,11 @@
 //!
 //! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
 
-use crate::consumers::PacedConsumer;
-use kafkarium_command::Acknowledgement;
-use kafkarium_command::values::Rate;
+use crate::consumers::RateLimitedConsumer;
+use kafkarium_command::AcknowledgeTypeArg;
+use kafkarium_command::values::RecordRate;
 use kafkarium_engine::time::Instant;
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -21,18 +21,18 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The state that commands have requested of a consumer.
 #[derive(Debug, Clone, Copy, Default)]
-struct ConsumerControl {
+struct ConsumerDesiredState {
     should_leave: bool,
     is_paused: bool,
-    rate: Option<Rate>,
-    acknowledgement: Option<Acknowledgement>,
+    rate: Option<RecordRate>,
+    acknowledgement: Option<AcknowledgeTypeArg>,
 }
 
 /// The task of a background consumer in a group.
 #[derive(Debug)]
 pub(crate) struct ConsumerTask {
     task: JoinHandle<()>,
-    control: watch::Sender<ConsumerControl>,
+    control: watch::Sender<ConsumerDesiredState>,
     group: String,
     is_share_member: bool,
     generation: watch::Receiver<Option<i32>>,
@@ -51,15 +51,16 @@ impl ConsumerTask {
     /// Starts to read, at full speed or with a limit.
     pub(super) fn spawn(
         runtime: &Handle,
-        access: ConnectionConfig,
-        reader: PacedConsumer,
-        rate: Option<Rate>,
+        config: ConnectionConfig,
+        reader: RateLimitedConsumer,
+        rate: Option<RecordRate>,
     ) -> ConsumerTask {
-        let (control, control_receiver) = watch::channel(ConsumerControl { rate, ..ConsumerControl::default() });
+        let (control, control_receiver) =
+            watch::channel(ConsumerDesiredState { rate, ..ConsumerDesiredState::default() });
         let (generation_sender, generation) = watch::channel(None);
         let (group, is_share_member) = (reader.group.clone(), reader.is_share_member());
         ConsumerTask {
-            task: runtime.spawn(run_consumer(access, reader, control_receiver, generation_sender)),
+            task: runtime.spawn(run_consumer(config, reader, control_receiver, generation_sender)),
             control,
             group,
             is_share_member,
@@ -89,25 +90,25 @@ impl ConsumerTask {
         self.control.send_modify(|control| (control.is_paused, control.rate) = (false, None));
     }
 
-    pub(super) fn set_rate(&self, rate: Rate) {
+    pub(super) fn set_rate(&self, rate: RecordRate) {
         self.control.send_modify(|control| control.rate = Some(rate));
     }
 
     /// False if it is in no share group.
-    pub(super) fn set_acknowledgement(&self, with: Acknowledgement) -> bool {
-        self.control.send_modify(|control| control.acknowledgement = Some(with));
+    pub(super) fn set_acknowledgement(&self, acknowledgement: AcknowledgeTypeArg) -> bool {
+        self.control.send_modify(|control| control.acknowledgement = Some(acknowledgement));
         self.is_share_member
     }
 }
 
 async fn run_consumer(
-    access: ConnectionConfig,
-    reader: PacedConsumer,
-    mut control_receiver: watch::Receiver<ConsumerControl>,
+    config: ConnectionConfig,
+    reader: RateLimitedConsumer,
+    mut control_receiver: watch::Receiver<ConsumerDesiredState>,
     generation: watch::Sender<Option<i32>>,
 ) {
-    let access = ConnectionConfig { client_id: reader.name.clone(), ..access };
-    let mut driver = ClientDriver::open(reader, access);
+    let config = ConnectionConfig { client_id: reader.name.clone(), ..config };
+    let mut driver = TcpDriver::open(reader, config);
     let mut rate = None;
     while !driver.client.is_done() {
         let control = *control_receiver.borrow_and_update();
@@ -125,8 +126,8 @@ async fn run_consumer(
             rate = control.rate;
             driver.client.set_rate(rate, now);
         }
-        if let Some(with) = control.acknowledgement {
-            driver.client.set_acknowledgement(with);
+        if let Some(acknowledgement) = control.acknowledgement {
+            driver.client.set_acknowledgement(acknowledgement);
         }
         let is_leaving = !driver.client.is_running();
         tokio::select! {
@@ -134,7 +135,7 @@ async fn run_consumer(
             changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
         }
         let now = Instant::from_millis(driver.now_ms());
-        driver.client.process(now, &mut |_| {});
+        driver.client.process_due(now, &mut |_| {});
         generation.send_replace(driver.client.generation());
     }
 }

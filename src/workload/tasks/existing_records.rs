@@ -6,12 +6,12 @@
 //! Not here: following a topic (`tail`), and the command `consume` (`one_shot`).
 
 use super::one_shot::decode_records;
-use super::tail::tail_start;
+use super::tail::to_start_offset;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions};
 use kafkarium_command::DisplayRecord;
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::ReadRequest;
+use kafkarium_observer::view::TopicReadRequest;
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use tokio::time::Instant;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
-/// A broker does not hold its answer back for more records, in milliseconds.
+/// `fetch.max.wait.ms`: a broker does not delay its response for more records.
 const FETCH_MAX_WAIT_MS: u32 = 1;
 
 /// Reads at most `max` records.
@@ -29,19 +29,19 @@ const FETCH_MAX_WAIT_MS: u32 = 1;
 /// # Errors
 /// Why nothing can be read.
 pub(super) async fn read_existing(
-    access: ConnectionConfig,
-    request: ReadRequest,
+    config: ConnectionConfig,
+    request: TopicReadRequest,
     max: usize,
     schemas: Option<Arc<SchemaCache>>,
 ) -> Result<Vec<DisplayRecord>, String> {
     let options = ConsumerOptions {
-        start: tail_start(request.from),
+        start: to_start_offset(request.from),
         partitions: request.partitions,
         read_committed: true,
         max_wait_ms: FETCH_MAX_WAIT_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = ClientDriver::open(Consumer::new(std::slice::from_ref(&request.topic), options), access);
+    let mut driver = TcpDriver::open(Consumer::new(std::slice::from_ref(&request.topic), options), config);
     let (mut records, mut last_received) = (Vec::new(), Instant::now());
     while records.len() < max && !driver.client.is_at_end() {
         driver.step(POLL_TIMEOUT).await;

@@ -5,18 +5,18 @@
 use super::consumer::ConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
 use super::{WorkloadShared, lock};
-use crate::consumers::PacedConsumer;
-use crate::load::{LoadProducer, LoadStatus};
-use crate::source::RecordSource;
+use crate::consumers::RateLimitedConsumer;
+use crate::load::{LoadProducer, LoadProducerStatus};
+use crate::source::LoadRecordSource;
 use crate::{DEMO, demo};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::admin::AdminCall;
+use kafkarium_client::admin::RetryingRequest;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::ProduceOptions;
 use kafkarium_engine::time::Instant;
-use kafkarium_net::{ClientDriver, wall_ms};
-use kafkarium_observer::ledger::LoadId;
+use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::{Arc, Mutex};
@@ -31,49 +31,55 @@ const TICK: Duration = Duration::from_millis(100);
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a load's reader continues after the load.
 const READER_LINGER: Duration = Duration::from_secs(1);
-/// Pause before something is asked again.
+/// The pause before a request is retried.
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// A load that runs, or has run.
 #[derive(Debug)]
-pub(crate) struct LoadTask {
+pub(crate) struct LoadProducerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
-    status: Arc<Mutex<LoadStatus>>,
+    status: Arc<Mutex<LoadProducerStatus>>,
     topics: Vec<String>,
 }
 
-impl Drop for LoadTask {
+impl Drop for LoadProducerTask {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl LoadTask {
-    pub(crate) fn spawn_demo(runtime: &Handle, shared: Arc<WorkloadShared>, id: LoadId) -> LoadTask {
-        LoadTask::spawn(runtime, shared, id, RecordSource::Demo, DEMO)
+impl LoadProducerTask {
+    pub(crate) fn spawn_demo(runtime: &Handle, shared: Arc<WorkloadShared>, id: WorkloadId) -> LoadProducerTask {
+        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Demo, DEMO)
     }
 
     pub(crate) fn spawn_command(
         runtime: &Handle,
         shared: Arc<WorkloadShared>,
-        id: LoadId,
+        id: WorkloadId,
         produce: ProduceOptions,
-    ) -> LoadTask {
+    ) -> LoadProducerTask {
         let name = produce.load_name().to_owned();
-        LoadTask::spawn(runtime, shared, id, RecordSource::Command(Box::new(produce)), &name)
+        LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
     }
 
-    fn spawn(runtime: &Handle, shared: Arc<WorkloadShared>, id: LoadId, source: RecordSource, name: &str) -> LoadTask {
+    fn spawn(
+        runtime: &Handle,
+        shared: Arc<WorkloadShared>,
+        id: WorkloadId,
+        source: LoadRecordSource,
+        name: &str,
+    ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
-        let status = Arc::new(Mutex::new(LoadStatus { is_running: true, ..LoadStatus::default() }));
+        let status = Arc::new(Mutex::new(LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() }));
         lock(&shared.ledger).start_load(id, source.acks());
         let topics = source.topics();
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let run =
-            LoadRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
+            LoadTaskRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
         let task = runtime.spawn(run.run(load));
-        LoadTask { task, stop, status, topics }
+        LoadProducerTask { task, stop, status, topics }
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -85,26 +91,26 @@ impl LoadTask {
     }
 
     /// Whether it writes to a topic and to no other.
-    pub(crate) fn writes_to(&self, topic: &str) -> bool {
+    pub(crate) fn writes_only_to(&self, topic: &str) -> bool {
         self.topics.iter().all(|own| own == topic)
     }
 
-    /// Ends it at once: what is under way is not waited for.
+    /// Ends it at once: it does not wait for records in flight.
     pub(crate) fn abort(&self) {
         self.stop.send_replace(true);
         self.task.abort();
     }
 
-    pub(crate) fn status(&self) -> LoadStatus {
-        LoadStatus { is_running: self.is_running(), ..*lock(&self.status) }
+    pub(crate) fn status(&self) -> LoadProducerStatus {
+        LoadProducerStatus { is_running: self.is_running(), ..*lock(&self.status) }
     }
 }
 
 /// The state of a load's task.
-struct LoadRunner {
+struct LoadTaskRunner {
     shared: Arc<WorkloadShared>,
-    source: RecordSource,
-    status: Arc<Mutex<LoadStatus>>,
+    source: LoadRecordSource,
+    status: Arc<Mutex<LoadProducerStatus>>,
     stopped: watch::Receiver<bool>,
     client_id: String,
 }
@@ -118,7 +124,7 @@ impl Drop for AbortOnDrop {
     }
 }
 
-impl LoadRunner {
+impl LoadTaskRunner {
     async fn run(mut self, load: LoadProducer) {
         let mut stopped = self.stopped.clone();
         let prepared = tokio::select! {
@@ -127,8 +133,8 @@ impl LoadRunner {
         };
         let Some(start) = prepared else { return };
         let (follower, ready) = self.start_ledger_consumer(start);
-        self.start_demo_readers(start);
-        self.write(load, &ready).await;
+        self.start_demo_consumers(start);
+        self.produce_until_done(load, &ready).await;
         lock(&self.status).is_running = false;
         tokio::time::sleep(READER_LINGER).await;
         drop(follower);
@@ -138,14 +144,14 @@ impl LoadRunner {
     async fn prepare_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
         let are_there = loop {
-            match self.send_request(MetadataCache::request(Some(&topics), false)).await {
+            match self.send_request(MetadataCache::build_request(Some(&topics), false)).await {
                 Some(Response::Metadata(response)) => {
                     break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
                 }
                 _ => tokio::time::sleep(RETRY_BACKOFF).await,
             }
         };
-        if matches!(self.source, RecordSource::Demo) {
+        if matches!(self.source, LoadRecordSource::Demo) {
             loop {
                 let result = self.send_request(demo::create_topics_request()).await;
                 let Some(Response::CreateTopics(response)) = result else { continue };
@@ -163,9 +169,9 @@ impl LoadRunner {
     }
 
     async fn send_request(&self, request: Request) -> Option<Response> {
-        // If the first broker is down, the next one is asked. This ends with the load.
-        let admin = AdminCall::new(RequestTarget::Any, request, u64::MAX);
-        let mut driver = ClientDriver::open(admin, self.shared.access(&self.client_id));
+        // If the first broker is down, the next one is tried. This ends with the load.
+        let admin = RetryingRequest::new(RequestTarget::Any, request, u64::MAX);
+        let mut driver = TcpDriver::open(admin, self.shared.connection_config(&self.client_id));
         while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;
         }
@@ -186,26 +192,26 @@ impl LoadRunner {
     }
 
     /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
-    fn start_demo_readers(&self, start: StartOffset) {
-        if !matches!(self.source, RecordSource::Demo) {
+    fn start_demo_consumers(&self, start: StartOffset) {
+        if !matches!(self.source, LoadRecordSource::Demo) {
             return;
         }
-        let mut readers = lock(&self.shared.readers);
+        let mut readers = lock(&self.shared.consumers);
         // A stop reaches the load first, and its readers then: none may start after that.
         if *self.stopped.borrow() {
             return;
         }
-        for name in (1..=demo::READERS).map(demo::reader_name) {
-            let consumer = demo::reader(self.shared.session_timeout_ms, start != StartOffset::Latest);
-            let reader = PacedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
-            let access = self.shared.access(&name);
-            readers.insert(name, ConsumerTask::spawn(&Handle::current(), access, reader, None));
+        for name in (1..=demo::CONSUMER_COUNT).map(demo::consumer_name) {
+            let consumer = demo::new_consumer(self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let reader = RateLimitedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
+            let config = self.shared.connection_config(&name);
+            readers.insert(name, ConsumerTask::spawn(&Handle::current(), config, reader, None));
         }
     }
 
-    /// Writes until it is stopped or its count is reached, and waits for what is under way.
-    async fn write(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
-        let mut driver = ClientDriver::open(load, self.shared.access(&self.client_id));
+    /// Writes until it is stopped or its count is reached, and waits for the records in flight.
+    async fn produce_until_done(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
+        let mut driver = TcpDriver::open(load, self.shared.connection_config(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
             if *self.stopped.borrow() {
@@ -216,7 +222,7 @@ impl LoadRunner {
             if driver.client.is_done(now) {
                 return;
             }
-            let wait = driver.client.next_at().since(now).min(POLL_TIMEOUT);
+            let wait = driver.client.next_poll_at().since(now).min(POLL_TIMEOUT);
             driver.step(wait).await;
             let now = Instant::from_millis(driver.now_ms());
             driver.client.report_deliveries(now, &mut lock(&self.shared.ledger), &mut |_| {});

@@ -7,22 +7,22 @@ mod consumer;
 mod existing_records;
 mod ledger_consumer;
 mod load;
-mod mover;
 mod one_shot;
+mod reassigner;
 mod tail;
 
 use crate::one_shot::ProduceJob;
-use crate::{ClockSpeed, DEMO, LoadStatus, demo};
+use crate::{ClockSpeed, DEMO, LoadProducerStatus, demo};
 use consumer::ConsumerTask;
-use kafkarium_command::{DisplayRecord, ProduceDraft, ProduceOptions};
-use kafkarium_net::address::Address;
-use kafkarium_net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_command::{DisplayRecord, ProduceFormInput, ProduceOptions};
+use kafkarium_net::address::BrokerAddress;
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
 use kafkarium_net::wall_ms;
-use kafkarium_observer::ledger::{Ledger, LedgerReport, LoadId};
-use kafkarium_observer::view::{ReadRequest, TailBatch, TailId};
+use kafkarium_observer::ledger::{Ledger, LedgerReport, WorkloadId};
+use kafkarium_observer::view::{TailBatch, TailId, TopicReadRequest};
 use kafkarium_schemas::cache::SchemaCache;
-use load::LoadTask;
-use mover::MoverTask;
+use load::LoadProducerTask;
+use reassigner::ReassignerTask;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use tail::TailReader;
@@ -36,15 +36,18 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// The access to a cluster without TLS. Before its addresses are known, no broker answers.
 fn plaintext_config(servers: &str) -> ConnectionConfig {
-    let nowhere = || vec![Address { host: servers.to_owned(), port: 0 }];
-    ConnectionConfig::from_addresses(Address::parse_list(servers).unwrap_or_else(|_| nowhere()), one_shot::CLIENT_ID)
+    let placeholder = || vec![BrokerAddress { host: servers.to_owned(), port: 0 }];
+    ConnectionConfig::from_addresses(
+        BrokerAddress::parse_list(servers).unwrap_or_else(|_| placeholder()),
+        one_shot::CLIENT_ID,
+    )
 }
 
 /// What all tasks share.
 #[derive(Debug)]
 struct WorkloadShared {
     /// How the cluster is reached.
-    access: Mutex<ConnectionConfig>,
+    connection_config: Mutex<ConnectionConfig>,
     /// The schemas of its records.
     schemas: Mutex<Option<Arc<SchemaCache>>>,
     ledger: Mutex<Ledger>,
@@ -54,13 +57,13 @@ struct WorkloadShared {
     /// The session timeout of members of groups, in milliseconds.
     session_timeout_ms: u32,
     /// Background consumers, by their names: the demo's, and those that commands started.
-    readers: Mutex<BTreeMap<String, ConsumerTask>>,
+    consumers: Mutex<BTreeMap<String, ConsumerTask>>,
 }
 
 impl WorkloadShared {
     /// How a client of this name reaches the cluster.
-    fn access(&self, client_id: &str) -> ConnectionConfig {
-        ConnectionConfig { client_id: client_id.to_owned(), ..lock(&self.access).clone() }
+    fn connection_config(&self, client_id: &str) -> ConnectionConfig {
+        ConnectionConfig { client_id: client_id.to_owned(), ..lock(&self.connection_config).clone() }
     }
 
     fn schemas(&self) -> Option<Arc<SchemaCache>> {
@@ -73,25 +76,25 @@ impl WorkloadShared {
 pub struct Workload {
     runtime: Handle,
     shared: Arc<WorkloadShared>,
-    loads: Mutex<BTreeMap<String, LoadTask>>,
+    loads: Mutex<BTreeMap<String, LoadProducerTask>>,
     tails: Mutex<BTreeMap<TailId, TailReader>>,
     /// Moves of partitions that continue after their command.
-    movers: Mutex<Vec<MoverTask>>,
+    reassigners: Mutex<Vec<ReassignerTask>>,
     last_id: Mutex<u64>,
     /// Distinguishes loads from those of earlier runs, whose records may still exist.
     run_id: u64,
 }
 
 impl Workload {
-    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that speaks plain text, such as our own.
+    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that uses plain text, such as our own.
     /// Otherwise as [`Workload::with_config`].
     pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> Workload {
         Workload::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
     }
 
     /// How a client of this name reaches the cluster.
-    pub fn access(&self, client_id: &str) -> ConnectionConfig {
-        self.shared.access(client_id)
+    pub fn connection_config(&self, client_id: &str) -> ConnectionConfig {
+        self.shared.connection_config(client_id)
     }
 
     /// The schemas of its records, if they are known.
@@ -101,52 +104,52 @@ impl Workload {
 
     /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
     /// yet.
-    pub fn with_config(runtime: Handle, access: ConnectionConfig, min_session_timeout_ms: u64) -> Workload {
-        let least = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
+    pub fn with_config(runtime: Handle, config: ConnectionConfig, min_session_timeout_ms: u64) -> Workload {
+        let min_timeout_ms = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
         Workload {
             runtime,
             shared: Arc::new(WorkloadShared {
                 // The settings for schemas were checked when the cluster was opened.
-                schemas: Mutex::new(SchemaCache::for_cluster(&access).ok().flatten()),
-                access: Mutex::new(access),
+                schemas: Mutex::new(SchemaCache::for_cluster(&config).ok().flatten()),
+                connection_config: Mutex::new(config),
                 ledger: Mutex::default(),
                 speed: Mutex::default(),
                 clock_ms: Mutex::default(),
-                session_timeout_ms: least.max(demo::SESSION_TIMEOUT_MS),
-                readers: Mutex::default(),
+                session_timeout_ms: min_timeout_ms.max(demo::SESSION_TIMEOUT_MS),
+                consumers: Mutex::default(),
             }),
             loads: Mutex::default(),
             tails: Mutex::default(),
-            movers: Mutex::default(),
+            reassigners: Mutex::default(),
             last_id: Mutex::default(),
             run_id: wall_ms().unsigned_abs() << 12,
         }
     }
 
-    /// Tasks that start from now on use these servers, unless they [log in](Workload::set_access).
+    /// Tasks that start from now on use these servers, unless they [log in](Workload::set_connection_config).
     pub fn set_bootstrap_servers(&self, servers: &str) {
-        let mut access = lock(&self.shared.access);
-        if access.tls.is_none() {
-            *access = plaintext_config(servers);
+        let mut config = lock(&self.shared.connection_config);
+        if config.tls.is_none() {
+            *config = plaintext_config(servers);
         }
     }
 
     /// Tasks that start from now on use this access.
-    pub fn set_access(&self, access: ConnectionConfig) {
-        *lock(&self.shared.access) = access;
+    pub fn set_connection_config(&self, config: ConnectionConfig) {
+        *lock(&self.shared.connection_config) = config;
     }
 
     /// Readers that start from now on decode records with the schemas of a registry.
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn set_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
+    pub fn set_schema_registry(&self, registry: SchemaRegistryConfig) -> Result<(), String> {
         *lock(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
 
     /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
-    pub fn set_speed(&self, permille: u32) {
+    pub fn set_clock_speed(&self, permille: u32) {
         *lock(&self.shared.speed) = ClockSpeed { permille };
     }
 
@@ -164,37 +167,37 @@ impl Workload {
     /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
     /// topics are created where they are missing. False if it runs already.
     pub fn start_demo(&self) -> bool {
-        let id = LoadId(self.run_id + self.next_id());
+        let id = WorkloadId(self.run_id + self.next_id());
         let shared = Arc::clone(&self.shared);
-        self.start_unless_running(DEMO, || LoadTask::spawn_demo(&self.runtime, shared, id))
+        self.start_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
     }
 
     fn spawn_load(&self, produce: &ProduceOptions) -> bool {
-        let id = LoadId(self.run_id + self.next_id());
+        let id = WorkloadId(self.run_id + self.next_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.load_name();
-        self.start_unless_running(name, || LoadTask::spawn_command(&self.runtime, shared, id, produce.clone()))
+        self.start_unless_running(name, || LoadProducerTask::spawn_command(&self.runtime, shared, id, produce.clone()))
     }
 
-    fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadTask) -> bool {
+    fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
         let mut loads = lock(&self.loads);
-        if loads.get(name).is_some_and(LoadTask::is_running) {
+        if loads.get(name).is_some_and(LoadProducerTask::is_running) {
             return false;
         }
         loads.insert(name.to_owned(), start());
         true
     }
 
-    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records under way are still tracked for a moment.
+    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records in flight are still tracked for a moment.
     pub fn stop_load(&self, name: Option<&str>) -> Vec<String> {
         let loads = lock(&self.loads);
         let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
         let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
         names.iter().for_each(|name| loads[name].stop());
         if names.iter().any(|name| name == DEMO) {
-            let readers = lock(&self.shared.readers);
-            (1..=demo::READERS)
-                .filter_map(|number| readers.get(&demo::reader_name(number)))
+            let readers = lock(&self.shared.consumers);
+            (1..=demo::CONSUMER_COUNT)
+                .filter_map(|number| readers.get(&demo::consumer_name(number)))
                 .for_each(ConsumerTask::leave);
         }
         names
@@ -202,32 +205,35 @@ impl Workload {
 
     /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
     pub fn on_topic_deleted(&self, topic: &str) {
-        lock(&self.loads).values().filter(|load| load.is_running() && load.writes_to(topic)).for_each(LoadTask::abort);
+        lock(&self.loads)
+            .values()
+            .filter(|load| load.is_running() && load.writes_only_to(topic))
+            .for_each(LoadProducerTask::abort);
         lock(&self.shared.ledger).on_topic_deleted(topic);
     }
 
     /// Whether throttles were removed that an earlier move had left; true only once.
     pub fn take_throttles_cleared(&self) -> bool {
-        lock(&self.movers).iter().any(MoverTask::take_throttles_cleared)
+        lock(&self.reassigners).iter().any(ReassignerTask::take_throttles_cleared)
     }
 
     /// Ends everything at once.
     pub fn shut_down(&self) {
         lock(&self.loads).clear();
-        lock(&self.shared.readers).clear();
+        lock(&self.shared.consumers).clear();
         lock(&self.tails).clear();
-        lock(&self.movers).clear();
+        lock(&self.reassigners).clear();
     }
 
     /// How every load is doing, by name; ended ones too.
-    pub fn loads(&self) -> Vec<(String, LoadStatus)> {
+    pub fn loads(&self) -> Vec<(String, LoadProducerStatus)> {
         lock(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
     }
 
     /// The newest generations of the groups of background consumers.
-    pub fn generations(&self) -> BTreeMap<String, i32> {
+    pub fn group_generations(&self) -> BTreeMap<String, i32> {
         let mut newest = BTreeMap::new();
-        for (group, generation) in lock(&self.shared.readers).values().filter_map(ConsumerTask::generation) {
+        for (group, generation) in lock(&self.shared.consumers).values().filter_map(ConsumerTask::generation) {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);
         }
@@ -235,27 +241,32 @@ impl Workload {
     }
 
     /// The ledger's report; `None` if there was no load.
-    pub fn ledger(&self) -> Option<LedgerReport> {
+    pub fn ledger_report(&self) -> Option<LedgerReport> {
         let ledger = lock(&self.shared.ledger);
         (!ledger.is_empty()).then(|| ledger.report())
     }
 
     /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
-    pub fn send(&self, draft: &ProduceDraft, done: impl FnOnce(Result<String, String>) + Send + 'static) -> TaskHandle {
-        let written = one_shot::write(self.shared.access(one_shot::CLIENT_ID), ProduceJob::from_draft(draft));
+    pub fn produce_draft(
+        &self,
+        draft: &ProduceFormInput,
+        done: impl FnOnce(Result<String, String>) + Send + 'static,
+    ) -> CancelHandle {
+        let written =
+            one_shot::produce_once(self.shared.connection_config(one_shot::CLIENT_ID), ProduceJob::from_draft(draft));
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
-        TaskHandle(task.abort_handle())
+        CancelHandle(task.abort_handle())
     }
 
     /// Reads existing records of a topic, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn read_existing(&self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    pub fn read_existing(&self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
         let read = existing_records::read_existing(
-            self.shared.access(one_shot::CLIENT_ID),
+            self.shared.connection_config(one_shot::CLIENT_ID),
             request.clone(),
             max,
             self.shared.schemas(),
@@ -268,10 +279,14 @@ impl Workload {
     }
 
     /// Starts reading a topic as a consumer without a group would.
-    pub fn open_reader(&self, request: &ReadRequest) -> TailId {
+    pub fn open_tail(&self, request: &TopicReadRequest) -> TailId {
         let id = TailId(self.next_id());
-        let tail =
-            TailReader::open(&self.runtime, self.shared.access(one_shot::CLIENT_ID), self.shared.schemas(), request);
+        let tail = TailReader::open(
+            &self.runtime,
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            self.shared.schemas(),
+            request,
+        );
         lock(&self.tails).insert(id, tail);
         id
     }
@@ -289,9 +304,9 @@ impl Workload {
 
 /// A task that can be cancelled.
 #[derive(Debug)]
-pub struct TaskHandle(AbortHandle);
+pub struct CancelHandle(AbortHandle);
 
-impl TaskHandle {
+impl CancelHandle {
     /// Ends it, without its result.
     pub fn cancel(&self) {
         self.0.abort();

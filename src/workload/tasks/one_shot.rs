@@ -1,12 +1,14 @@
 //! Runs a single write or read over TCP.
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
-use crate::one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, start_position, to_tail_record};
+use crate::one_shot::{
+    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, start_position, to_display_record,
+};
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
 use kafkarium_engine::time::Instant;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,32 +22,32 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// Why the first one that failed did.
-pub(super) async fn write(access: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
+pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
     let is_acks_none = job.acks == Acks::None;
-    let mut driver = ClientDriver::open(OneShotProducer::new(job), access);
+    let mut driver = TcpDriver::open(OneShotProducer::new(job), config);
     loop {
         let now_ms = driver.now_ms();
-        driver.client.fill(now_ms, wall_ms());
+        driver.client.queue_records(now_ms, wall_ms());
         driver.step(POLL_TIMEOUT).await;
         driver.client.collect_deliveries().map_err(|reason| match driver.last_failure() {
             Some(failure) => format!("{reason} ({failure})"),
             None => reason.to_string(),
         })?;
-        if let Some(written) = driver.client.written().cloned() {
+        if let Some(written) = driver.client.summary().cloned() {
             if is_acks_none {
-                driver.finish().await;
+                driver.flush_and_close().await;
             }
             return Ok(written);
         }
     }
 }
 
-/// Reads what a command asks for.
+/// Reads the records that a command selects.
 ///
 /// # Errors
 /// A permanent error, or that nothing could be read in time.
 pub(super) async fn read(
-    access: ConnectionConfig,
+    config: ConnectionConfig,
     consume: ConsumeOptions,
     schemas: Option<Arc<SchemaCache>>,
 ) -> Result<Vec<DisplayRecord>, String> {
@@ -57,10 +59,10 @@ pub(super) async fn read(
         ..ConsumerOptions::default()
     };
     let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver = ClientDriver::open(OneShotConsumer::new(reader, consume, Instant::ZERO), access);
+    let mut driver = TcpDriver::open(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
-        driver.step(driver.client.next_at().since(now).min(POLL_TIMEOUT)).await;
+        driver.step(driver.client.next_poll_at().since(now).min(POLL_TIMEOUT)).await;
         let failure = driver.last_failure().map(str::to_owned);
         let now = Instant::from_millis(driver.now_ms());
         driver.client.collect_records(now, failure.as_deref());
@@ -75,14 +77,14 @@ pub(super) async fn decode_records(
     records: Vec<ConsumerRecord>,
     schemas: Option<&Arc<SchemaCache>>,
 ) -> Vec<DisplayRecord> {
-    let Some(schemas) = schemas.cloned() else { return records.iter().map(to_tail_record).collect() };
+    let Some(schemas) = schemas.cloned() else { return records.iter().map(to_display_record).collect() };
     let translate = move |mut record: ConsumerRecord| {
         let is_translated = schemas.decode_record(&mut record);
-        let record = to_tail_record(&record);
+        let record = to_display_record(&record);
         // The decoded text is not what would have to be written.
         DisplayRecord { is_binary: record.is_binary || is_translated, ..record }
     };
-    // A registry may have to be asked, which would block other tasks here.
+    // Decoding may send a request to a registry, which would block other tasks here.
     let all = tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
     all.unwrap_or_default()
 }

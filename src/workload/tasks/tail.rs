@@ -11,9 +11,9 @@ use super::one_shot::decode_records;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::DisplayRecord;
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::{ReadRequest, TailBatch, TailStart};
+use kafkarium_observer::view::{TailBatch, TailStart, TopicReadRequest};
 use kafkarium_schemas::cache::SchemaCache;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -38,7 +38,7 @@ pub(super) struct TailBuffer {
     skipped: u64,
     read: u64,
     /// Offsets up to the ends of the partitions.
-    left: u64,
+    remaining: u64,
 }
 
 impl TailBuffer {
@@ -51,14 +51,14 @@ impl TailBuffer {
         self.records.push_back(record);
     }
 
-    pub(super) fn take(&mut self, limit: usize) -> TailBatch {
+    pub(super) fn take_batch(&mut self, limit: usize) -> TailBatch {
         let count = limit.min(self.records.len());
         TailBatch {
             records: self.records.drain(..count).collect(),
             problem: self.problem.clone(),
             skipped: std::mem::take(&mut self.skipped),
             read: std::mem::take(&mut self.read),
-            left: self.left,
+            left: self.remaining,
         }
     }
 }
@@ -66,14 +66,14 @@ impl TailBuffer {
 /// A task that follows a topic and buffers its new records.
 #[derive(Debug)]
 pub(super) struct TailReader {
-    shared: Arc<TailShared>,
+    shared: Arc<TailReaderShared>,
     task: JoinHandle<()>,
 }
 
 #[derive(Debug, Default)]
-struct TailShared {
+struct TailReaderShared {
     buffer: Mutex<TailBuffer>,
-    /// Records were taken: a reader that waits for room continues.
+    /// Records were taken: a reader that waits for capacity continues.
     taken: Notify,
 }
 
@@ -87,24 +87,24 @@ impl TailReader {
     /// Starts to read. With `schemas` it decodes the records.
     pub(super) fn open(
         runtime: &Handle,
-        access: ConnectionConfig,
+        config: ConnectionConfig,
         schemas: Option<Arc<SchemaCache>>,
-        request: &ReadRequest,
+        request: &TopicReadRequest,
     ) -> TailReader {
-        let shared = Arc::new(TailShared::default());
-        let task = runtime.spawn(read(access, schemas, request.clone(), Arc::clone(&shared)));
+        let shared = Arc::new(TailReaderShared::default());
+        let task = runtime.spawn(read(config, schemas, request.clone(), Arc::clone(&shared)));
         TailReader { shared, task }
     }
 
     pub(super) fn poll(&self, limit: usize) -> TailBatch {
-        let batch = lock(&self.shared.buffer).take(limit);
+        let batch = lock(&self.shared.buffer).take_batch(limit);
         self.shared.taken.notify_one();
         batch
     }
 }
 
 /// Where a reader begins.
-pub(super) fn tail_start(from: TailStart) -> StartOffset {
+pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
     match from {
         TailStart::End => StartOffset::Latest,
         TailStart::Start => StartOffset::Earliest,
@@ -115,20 +115,20 @@ pub(super) fn tail_start(from: TailStart) -> StartOffset {
 }
 
 async fn read(
-    access: ConnectionConfig,
+    config: ConnectionConfig,
     schemas: Option<Arc<SchemaCache>>,
-    request: ReadRequest,
-    shared: Arc<TailShared>,
+    request: TopicReadRequest,
+    shared: Arc<TailReaderShared>,
 ) {
     let topic = &request.topic;
     let options = ConsumerOptions {
-        start: tail_start(request.from),
+        start: to_start_offset(request.from),
         partitions: request.partitions.clone(),
         metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = ClientDriver::open(Consumer::new(std::slice::from_ref(topic), options), access);
-    let began = Instant::now();
+    let mut driver = TcpDriver::open(Consumer::new(std::slice::from_ref(topic), options), config);
+    let started_at = Instant::now();
     let mut last_error: Option<(Instant, String)> = None;
     loop {
         // From an earlier offset on, no record is dropped: reading waits until some are taken.
@@ -145,10 +145,10 @@ async fn read(
         let unknown = driver.client.positions().find(|(_, next, _)| next.is_none()).map(|(partition, ..)| partition);
         let problem = match (&last_error, unknown) {
             (Some((_, error)), _) => error.clone(),
-            (None, Some(partition)) if began.elapsed() > IDLE_TIMEOUT => {
+            (None, Some(partition)) if started_at.elapsed() > IDLE_TIMEOUT => {
                 format!("{partition} has no leader that answers")
             }
-            (None, None) if began.elapsed() > IDLE_TIMEOUT && driver.client.positions().next().is_none() => {
+            (None, None) if started_at.elapsed() > IDLE_TIMEOUT && driver.client.positions().next().is_none() => {
                 driver.last_failure().map_or_else(|| format!("there is no topic {topic}"), str::to_owned)
             }
             _ => String::new(),
@@ -161,7 +161,7 @@ async fn read(
         let left = driver.client.positions().map(ahead).sum();
         let mut buffer = lock(&shared.buffer);
         buffer.read += read;
-        buffer.left = left;
+        buffer.remaining = left;
         matching.into_iter().for_each(|record| buffer.push(record, request.from.reads_every_record()));
         buffer.problem = problem;
     }
@@ -179,9 +179,9 @@ mod tests {
     fn records_beyond_the_buffer_are_dropped_and_counted() {
         let mut buffer = TailBuffer::default();
         (0..2_500).for_each(|offset| buffer.push(record(offset), false));
-        let batch = buffer.take(10);
+        let batch = buffer.take_batch(10);
         assert_eq!((batch.records.len(), batch.records[0].offset, batch.skipped), (10, 500, 500));
-        assert_eq!(buffer.take(10_000).records.len(), BUFFER_MAX - 10);
-        assert_eq!(buffer.take(10), TailBatch::default());
+        assert_eq!(buffer.take_batch(10_000).records.len(), BUFFER_MAX - 10);
+        assert_eq!(buffer.take_batch(10), TailBatch::default());
     }
 }

@@ -3,15 +3,15 @@
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
 
 use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, transfer_producer};
-use crate::to_tail_record;
-use kafkarium_admin::groups::topic_lock::GroupMembership;
-use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
-use kafkarium_client::copying::Copier;
+use crate::to_display_record;
+use kafkarium_admin::groups::topic_lock::MemberGeneration;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
+use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::transaction::{GroupOffsets, TransactionOutcome, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
 use kafkarium_client::{ConsumerError, ConsumerErrorKind};
 use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::TopicLock;
 use kafkarium_protocol::error::ErrorCode;
@@ -32,24 +32,24 @@ const LINGER: Duration = Duration::from_millis(100);
 
 /// What to copy, and how.
 #[derive(Debug, Clone)]
-pub struct CopyOptions {
-    /// How the original is reached.
+pub struct TopicCopyOptions {
+    /// How the source cluster is reached.
     pub from: ConnectionConfig,
-    /// How the copy is.
+    /// How the target cluster is reached.
     pub to: ConnectionConfig,
     /// The group there whose committed offsets are its progress.
     pub group: String,
     /// The producer's name there.
     pub transactional_id: String,
     /// Which records are copied.
-    pub query: RecordFilter,
+    pub filter: RecordFilter,
 }
 
 /// The progress that is shown.
 #[derive(Debug, Clone, Copy)]
-pub struct CopyStatus<'a> {
+pub struct TopicCopyProgress<'a> {
     /// How far it has come.
-    pub copying: &'a Copier,
+    pub copier: &'a TopicCopier,
     /// Bytes that the original's brokers have sent.
     pub received: u64,
     /// Why the last connection to the original, or to the copy, failed.
@@ -57,109 +57,111 @@ pub struct CopyStatus<'a> {
 }
 
 /// Copies until everything is done, it fails, or `is_ending` becomes true. What it writes is committed only while its
-/// `claim` holds. `on_progress` is called after every poll.
+/// `lock` holds. `on_progress` is called after every poll.
 pub async fn run(
-    options: &CopyOptions,
-    copying: &mut Copier,
-    claim: &TopicLock,
+    options: &TopicCopyOptions,
+    copier: &mut TopicCopier,
+    lock: &TopicLock,
     is_ending: &AtomicBool,
-    on_progress: &mut dyn FnMut(CopyStatus<'_>),
+    on_progress: &mut dyn FnMut(TopicCopyProgress<'_>),
 ) -> TransferOutcome {
-    let mut source = ClientDriver::open(source_consumer(copying), options.from.clone());
-    let mut target = ClientDriver::open(transfer_producer(&options.transactional_id), options.to.clone());
-    let filter = |read: &ConsumerRecord| options.query.matches(&to_tail_record(read));
+    let mut source = TcpDriver::open(source_consumer(copier), options.from.clone());
+    let mut target = TcpDriver::open(transfer_producer(&options.transactional_id), options.to.clone());
+    let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
-        if options.query.matches_all() { None } else { Some(&filter) };
-    let (mut bytes, mut began, mut leaving) = (TXN_BYTES_INITIAL, Instant::now(), None);
+        if options.filter.is_match_all() { None } else { Some(&filter) };
+    let (mut bytes, mut started_at, mut leaving) = (TXN_BYTES_INITIAL, Instant::now(), None);
     loop {
-        let is_busy = target.client.is_busy();
-        if !is_busy && (copying.is_done() || leaving.is_some()) {
-            return if copying.is_done() { TransferOutcome::Done } else { TransferOutcome::Interrupted };
+        let is_busy = target.client.has_transaction();
+        if !is_busy && (copier.is_done() || leaving.is_some()) {
+            return if copier.is_done() { TransferOutcome::Done } else { TransferOutcome::Interrupted };
         }
-        let has_capacity = copying.buffered_bytes() < READ_AHEAD_BYTES;
+        let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
         tokio::select! {
             () = source.step(POLL_TIMEOUT), if has_capacity => {}
             () = target.step(POLL_TIMEOUT), if is_busy => {}
             else => tokio::time::sleep(LINGER).await,
         }
-        take_batches(&mut source.client, copying);
+        take_batches(&mut source.client, copier);
         if let Some(ConsumerError { kind, message: reason }) = source.client.take_errors().into_iter().next() {
             // A new run finds out which records are gone, or that the topic was created again.
             let is_lost = kind == ConsumerErrorKind::Broker(ErrorCode::OffsetOutOfRange);
             return if is_lost { TransferOutcome::Aborted(reason) } else { TransferOutcome::Failed(reason) };
         }
-        if let Err(end) = advance_transaction(&mut target.client, copying, (&options.group, claim), began.elapsed()) {
+        if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
+        {
             return end;
         }
-        if is_busy && !target.client.is_busy() {
-            let took = began.elapsed();
+        if is_busy && !target.client.has_transaction() {
+            let took = started_at.elapsed();
             if took < FAST_TXN {
                 bytes = (bytes * 2).min(TXN_BYTES_MAX);
             } else if took > SLOW_TXN {
                 bytes = (bytes / 2).max(TXN_BYTES_MIN);
             }
-            began = Instant::now();
+            started_at = Instant::now();
         }
         if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
             return TransferOutcome::Interrupted;
         }
-        let has_gathered = copying.buffered_bytes() >= bytes || began.elapsed() > LINGER || copying.is_fully_fetched();
-        if leaving.is_none() && has_gathered && !target.client.is_busy() {
-            match copying.next_transaction(bytes, filter) {
+        let has_gathered =
+            copier.buffered_bytes() >= bytes || started_at.elapsed() > LINGER || copier.is_fully_fetched();
+        if leaving.is_none() && has_gathered && !target.client.has_transaction() {
+            match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
                     target.client.begin_batches(batches);
-                    began = Instant::now();
+                    started_at = Instant::now();
                 }
                 Ok(None) => {}
                 Err(reason) => return TransferOutcome::Failed(reason),
             }
         }
         let last_error = source.last_failure().or(target.last_failure());
-        on_progress(CopyStatus { copying, received: source.received_bytes(), last_error });
+        on_progress(TopicCopyProgress { copier, received: source.received_bytes(), last_error });
     }
 }
 
 /// A consumer of everything that is not done yet.
-fn source_consumer(copying: &Copier) -> Consumer {
-    let reset = OffsetReset::Fail;
+fn source_consumer(copier: &TopicCopier) -> Consumer {
+    let reset = OffsetResetStrategy::Fail;
     let consumer_options =
         ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::unassigned(consumer_options);
-    for (from, lane) in copying.copies().filter(|(_, lane)| !lane.is_done()) {
-        consumer.assign(from.clone(), StartOffset::Offset(lane.progress.next), -1);
+    for (from, partition) in copier.tasks().filter(|(_, partition)| !partition.is_done()) {
+        consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
     }
     consumer
 }
 
 /// Takes what was read, and reads no more of what was read to its end.
-fn take_batches(consumer: &mut Consumer, copying: &mut Copier) {
+fn take_batches(consumer: &mut Consumer, copier: &mut TopicCopier) {
     let batches = consumer.take_batches();
-    copying.add_fetched(batches, |partition| consumer.position(partition).map(|(next, _)| next));
+    copier.add_fetched(batches, |partition| consumer.position(partition).map(|(next, _)| next));
     let is_assigned = |partition: &&TopicPartition| consumer.is_assigned_to(partition);
-    let done: Vec<TopicPartition> = copying.fully_fetched().filter(is_assigned).cloned().collect();
+    let done: Vec<TopicPartition> = copier.fully_fetched().filter(is_assigned).cloned().collect();
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
 
-/// Continues the transaction, which began `after` ago: sends the offsets once everything is written, and handles its end.
+/// Continues the transaction, which began `elapsed` ago: sends the offsets once everything is written, and handles its end.
 fn advance_transaction(
     producer: &mut TransactionalProducer,
-    copying: &mut Copier,
-    (group, claim): (&str, &TopicLock),
-    after: Duration,
+    copier: &mut TopicCopier,
+    (group, lock): (&str, &TopicLock),
+    elapsed: Duration,
 ) -> Result<(), TransferOutcome> {
     if let Some(at) = producer.written_offsets() {
-        let (positions, notes) = copying.on_written(&at);
-        producer.set_commit_metadata(notes);
-        let (group, GroupMembership { member, generation }) = (group.to_owned(), claim.membership());
-        producer.set_offsets(GroupOffsets { group, member, instance: None, generation, positions });
+        let (positions, metadata) = copier.on_written(&at);
+        producer.set_commit_metadata(metadata);
+        let (group, MemberGeneration { member_id, generation }) = (group.to_owned(), lock.membership());
+        producer.set_offsets(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
     }
     match producer.take_outcome() {
         None => Ok(()),
         Some(TransactionOutcome::Committed(_)) => {
-            copying.on_committed();
+            copier.on_committed();
             Ok(())
         }
-        Some(TransactionOutcome::Aborted) => Err(abort_outcome(producer.failure(), after)),
+        Some(TransactionOutcome::Aborted) => Err(abort_outcome(producer.abort_reason(), elapsed)),
         Some(TransactionOutcome::Unknown(error)) => Err(TransferOutcome::Aborted(error.to_string())),
     }
 }

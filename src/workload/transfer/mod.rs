@@ -9,14 +9,14 @@ pub mod copy;
 pub mod resend;
 
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionOptions, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionalProducer, TxnProducerOptions};
 use kafkarium_protocol::error::ErrorCode;
 use std::time::Duration;
 
 /// After this time the cluster aborts a transaction whose producer is gone, in milliseconds.
 pub const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
 /// A younger transaction was not aborted for its age.
-const ABORTED_AFTER: Duration = Duration::from_secs(50);
+const TIMEOUT_ABORT_MIN_AGE: Duration = Duration::from_secs(50);
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// How long an open transaction may take once the user ends the command.
@@ -39,7 +39,7 @@ pub enum TransferOutcome {
 
 /// A producer of this name, for clusters of any age.
 pub fn transfer_producer(transactional_id: &str) -> TransactionalProducer {
-    let options = TransactionOptions {
+    let options = TxnProducerOptions {
         transactional_id: transactional_id.to_owned(),
         transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
         request_timeout_ms: 30_000,
@@ -49,8 +49,12 @@ pub fn transfer_producer(transactional_id: &str) -> TransactionalProducer {
 }
 
 /// [`abort_outcome`] for a transaction with this largest record, which is named if its topic rejects it.
-pub fn abort_outcome_with(error: Option<ErrorCode>, after: Duration, largest: &LargestRecord) -> TransferOutcome {
-    match (abort_outcome(error, after), largest) {
+pub fn abort_outcome_for_record(
+    error: Option<ErrorCode>,
+    elapsed: Duration,
+    largest: &LargestRecord,
+) -> TransferOutcome {
+    match (abort_outcome(error, elapsed), largest) {
         (TransferOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
             TransferOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
         }
@@ -67,11 +71,11 @@ pub fn largest_record(records: &[ProducerRecord]) -> LargestRecord {
 }
 
 /// How a transfer ends whose transaction was given up after this time.
-pub fn abort_outcome(error: Option<ErrorCode>, after: Duration) -> TransferOutcome {
+pub fn abort_outcome(error: Option<ErrorCode>, elapsed: Duration) -> TransferOutcome {
     let reason = error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
     match error {
         // A timeout fences a producer in the same way as another producer with its id.
-        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if after < ABORTED_AFTER => {
+        Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if elapsed < TIMEOUT_ABORT_MIN_AGE => {
             TransferOutcome::Replaced
         }
         None

@@ -4,21 +4,22 @@
 //! an original topic stays, and is counted.
 
 use super::{
-    DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, abort_outcome_with, largest_record, transfer_producer,
+    DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, abort_outcome_for_record, largest_record,
+    transfer_producer,
 };
-use crate::to_tail_record;
-use kafkarium_admin::groups::topic_lock::GroupMembership;
+use crate::to_display_record;
+use kafkarium_admin::groups::topic_lock::MemberGeneration;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error_header};
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{GroupOffsets, Transaction, TransactionOutcome};
+use kafkarium_client::transaction::{TransactionContent, TransactionOutcome, TxnGroupOffsets};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::TopicLock;
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_net::{TcpDriver, wall_ms};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -37,7 +38,7 @@ type CommitMetadata = BTreeMap<TopicPartition, String>;
 #[derive(Debug, Clone)]
 pub struct ResendOptions {
     /// How the cluster is reached.
-    pub access: ConnectionConfig,
+    pub connection: ConnectionConfig,
     /// The topic of dead letters.
     pub from: String,
     /// The group whose committed offsets show which were sent.
@@ -45,7 +46,7 @@ pub struct ResendOptions {
     /// The producer's name.
     pub transactional_id: String,
     /// Which are wanted.
-    pub query: RecordFilter,
+    pub filter: RecordFilter,
     /// Another topic than the original one.
     pub to: Option<String>,
     /// Headers about the error go along.
@@ -70,7 +71,7 @@ pub struct ResentRecord {
 
 /// A partition of dead letters.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResendPartition {
+pub struct ResendPartitionState {
     /// Which of them were sent.
     pub done: ProcessedOffsets,
     /// It ends before this offset.
@@ -84,47 +85,47 @@ pub struct ResendStats {
     pub sent: u64,
     /// Records that were checked and not sent before.
     pub checked: u64,
-    /// Records that do not say where they came from, or of a topic that is gone: the first, and how many.
+    /// Records without an original topic in their headers, or of a topic that is gone: the first, and how many.
     pub without_origin: Option<(String, u64)>,
 }
 
 /// The state of a running resend.
-struct Resender<'a> {
+struct DeadLetterResender<'a> {
     config: &'a ResendOptions,
-    partitions: BTreeMap<TopicPartition, ResendPartition>,
+    partitions: BTreeMap<TopicPartition, ResendPartitionState>,
     /// Up to here each partition was checked.
     checked_to: BTreeMap<TopicPartition, i64>,
     waiting: VecDeque<ConsumerRecord>,
     in_flight: Vec<ResentRecord>,
-    /// The lanes once the transaction is committed.
-    after: BTreeMap<TopicPartition, ResendPartition>,
+    /// The state of the partitions once the transaction is committed.
+    uncommitted: BTreeMap<TopicPartition, ResendPartitionState>,
     stats: ResendStats,
     round_robin: i32,
 }
 
 /// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is committed only while its
-/// `claim` holds; a dry run needs none. `on_sent` gets each record that was sent.
+/// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
 pub async fn run(
     config: &ResendOptions,
-    claim: Option<&TopicLock>,
-    partitions: BTreeMap<TopicPartition, ResendPartition>,
+    lock: Option<&TopicLock>,
+    partitions: BTreeMap<TopicPartition, ResendPartitionState>,
     stats: &mut ResendStats,
     is_ending: &AtomicBool,
     on_sent: &mut dyn FnMut(&ResentRecord) -> bool,
 ) -> TransferOutcome {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut source = ClientDriver::open(Consumer::unassigned(options), config.access.clone());
+    let mut source = TcpDriver::open(Consumer::unassigned(options), config.connection.clone());
     for (partition, partition_state) in
         partitions.iter().filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
     {
         source.client.assign(partition.clone(), StartOffset::Offset(partition_state.done.before), -1);
     }
-    let mut target = ClientDriver::open(transfer_producer(&config.transactional_id), config.access.clone());
-    let mut resender = Resender::new(config, partitions, std::mem::take(stats));
-    let (mut began, mut leaving) = (Instant::now(), None);
-    let mut heaviest: LargestRecord = None;
+    let mut target = TcpDriver::open(transfer_producer(&config.transactional_id), config.connection.clone());
+    let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
+    let (mut started_at, mut leaving) = (Instant::now(), None);
+    let mut largest: LargestRecord = None;
     let end = loop {
-        let is_busy = target.client.is_busy();
+        let is_busy = target.client.has_transaction();
         if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
             break TransferOutcome::Interrupted;
         }
@@ -132,10 +133,10 @@ pub async fn run(
             if leaving.is_some() {
                 break TransferOutcome::Interrupted;
             }
-            match resender.next_transaction(&claim.map(TopicLock::membership).unwrap_or_default()) {
+            match resender.next_transaction(&lock.map(TopicLock::membership).unwrap_or_default()) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
-                    began = Instant::now();
-                    heaviest = largest_record(&transaction.records);
+                    started_at = Instant::now();
+                    largest = largest_record(&transaction.records);
                     target.client.begin(transaction);
                     target.client.set_commit_metadata(metadata);
                     continue;
@@ -165,7 +166,7 @@ pub async fn run(
             Some(TransactionOutcome::Committed(_)) if resender.on_committed(on_sent) => {}
             Some(TransactionOutcome::Committed(_)) => break TransferOutcome::Interrupted,
             Some(TransactionOutcome::Aborted) => {
-                break abort_outcome_with(target.client.failure(), began.elapsed(), &heaviest);
+                break abort_outcome_for_record(target.client.abort_reason(), started_at.elapsed(), &largest);
             }
             Some(TransactionOutcome::Unknown(error)) => break TransferOutcome::Aborted(error.to_string()),
         }
@@ -174,21 +175,21 @@ pub async fn run(
     end
 }
 
-impl<'a> Resender<'a> {
+impl<'a> DeadLetterResender<'a> {
     fn new(
         config: &'a ResendOptions,
-        partitions: BTreeMap<TopicPartition, ResendPartition>,
+        partitions: BTreeMap<TopicPartition, ResendPartitionState>,
         stats: ResendStats,
-    ) -> Resender<'a> {
+    ) -> DeadLetterResender<'a> {
         let checked_to =
             partitions.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.before)).collect();
-        let (waiting, in_flight, after) = (VecDeque::new(), Vec::new(), BTreeMap::new());
-        Resender { config, partitions, checked_to, waiting, in_flight, after, stats, round_robin: 0 }
+        let (waiting, in_flight, uncommitted) = (VecDeque::new(), Vec::new(), BTreeMap::new());
+        DeadLetterResender { config, partitions, checked_to, waiting, in_flight, uncommitted, stats, round_robin: 0 }
     }
 
     /// Whether everything was checked.
     fn is_done(&self, consumer: &Consumer) -> bool {
-        let is_read = |(at, partition_state): (&TopicPartition, &ResendPartition)| {
+        let is_read = |(at, partition_state): (&TopicPartition, &ResendPartitionState)| {
             let read_to = consumer.position(at).map_or(-1, |(next, _)| next);
             partition_state.done.before >= partition_state.end
                 || read_to >= partition_state.end
@@ -198,9 +199,12 @@ impl<'a> Resender<'a> {
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
-    fn next_transaction(&mut self, seat: &GroupMembership) -> Result<Option<(Transaction, CommitMetadata)>, String> {
+    fn next_transaction(
+        &mut self,
+        membership: &MemberGeneration,
+    ) -> Result<Option<(TransactionContent, CommitMetadata)>, String> {
         let (mut records, mut bytes) = (Vec::new(), 0);
-        self.after = BTreeMap::new();
+        self.uncommitted = BTreeMap::new();
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
@@ -212,57 +216,67 @@ impl<'a> Resender<'a> {
         if records.is_empty() {
             return Ok(None);
         }
-        let metadata: CommitMetadata =
-            self.after.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.to_metadata())).collect();
+        let metadata: CommitMetadata = self
+            .uncommitted
+            .iter()
+            .map(|(at, partition_state)| (at.clone(), partition_state.done.to_metadata()))
+            .collect();
         if let Some((at, _)) = metadata.iter().find(|(_, note)| note.len() > METADATA_CHARS_MAX) {
             return Err(format!(
                 "{at}: too many records that were left out lie between those that were sent to remember all of them; \
                  send the ones before offset {} as well",
-                self.after[at].done.before + 1
+                self.uncommitted[at].done.before + 1
             ));
         }
-        let position = |partition_state: &ResendPartition| OffsetAndEpoch {
+        let position = |partition_state: &ResendPartitionState| OffsetAndEpoch {
             offset: partition_state.done.before,
             leader_epoch: -1,
         };
-        let offsets = GroupOffsets {
+        let offsets = TxnGroupOffsets {
             group: self.config.group.clone(),
-            member: seat.member.clone(),
-            instance: None,
-            generation: seat.generation,
-            positions: self.after.iter().map(|(at, partition_state)| (at.clone(), position(partition_state))).collect(),
+            member_id: membership.member_id.clone(),
+            instance_id: None,
+            generation: membership.generation,
+            positions: self
+                .uncommitted
+                .iter()
+                .map(|(at, partition_state)| (at.clone(), position(partition_state)))
+                .collect(),
         };
-        Ok(Some((Transaction { records, offsets: Some(offsets), commits: true }, metadata)))
+        Ok(Some((TransactionContent { records, offsets: Some(offsets), commits: true }, metadata)))
     }
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
     fn select_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let (at, offset) = (&read.partition, read.record.offset);
-        let partition_state =
-            self.after.get(at).or(self.partitions.get(at)).filter(|partition_state| offset < partition_state.end)?;
+        let partition_state = self
+            .uncommitted
+            .get(at)
+            .or(self.partitions.get(at))
+            .filter(|partition_state| offset < partition_state.end)?;
         let mut partition_state = partition_state.clone();
         // Between two records there are none: markers, and what compaction left.
         let checked_to = self.checked_to.insert(at.clone(), offset + 1).unwrap_or(offset);
         partition_state.done.add(checked_to, offset);
         let is_sent = partition_state.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
-        let record = match !is_sent && self.config.query.matches(&to_tail_record(read)) {
-            true => self.build_origin_record(read),
+        let record = match !is_sent && self.config.filter.matches(&to_display_record(read)) {
+            true => self.to_original_topic_record(read),
             false => None,
         };
         if let Some(record) = &record {
             partition_state.done.add(offset, offset + 1);
             let to = TopicPartition::new(&record.topic, record.partition.expect("a partition was chosen"));
             self.in_flight.push(ResentRecord { from: at.clone(), offset, to });
-            self.after.insert(at.clone(), partition_state);
-        } else if let Some(known) = self.after.get_mut(at).or(self.partitions.get_mut(at)) {
+            self.uncommitted.insert(at.clone(), partition_state);
+        } else if let Some(known) = self.uncommitted.get_mut(at).or(self.partitions.get_mut(at)) {
             *known = partition_state;
         }
         record
     }
 
     /// The record for its original topic. `None` if that is not known.
-    fn build_origin_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    fn to_original_topic_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let origin = match &self.config.to {
             Some(topic) => Some(DeadLetterOrigin { topic: topic.clone(), partition: None }),
             None => DeadLetterOrigin::from_record(&read.record),
@@ -299,7 +313,7 @@ impl<'a> Resender<'a> {
 
     /// Handles a committed transaction. False if `on_sent` returns false.
     fn on_committed(&mut self, on_sent: &mut dyn FnMut(&ResentRecord) -> bool) -> bool {
-        self.partitions.append(&mut self.after);
+        self.partitions.append(&mut self.uncommitted);
         let sent = std::mem::take(&mut self.in_flight);
         self.stats.sent += sent.len() as u64;
         sent.iter().all(on_sent)
@@ -314,11 +328,11 @@ mod tests {
 
     fn config(max_records: u64) -> ResendOptions {
         ResendOptions {
-            access: ConnectionConfig::from_addresses(Vec::new(), "test"),
+            connection: ConnectionConfig::from_addresses(Vec::new(), "test"),
             from: "dead".to_owned(),
             group: "back".to_owned(),
             transactional_id: "back".to_owned(),
-            query: RecordFilter::default(),
+            filter: RecordFilter::default(),
             to: None,
             keeps_headers: false,
             max_records,
@@ -341,15 +355,15 @@ mod tests {
     #[test]
     fn a_record_goes_back_once_and_what_was_left_out_can_follow() {
         let mut config = config(u64::MAX);
-        config.query = kafkarium_command::record_filter::parse("value = 3 or value = 6", 0, 0).expect("a condition");
+        config.filter = kafkarium_command::record_filter::parse("value = 3 or value = 6", 0, 0).expect("a condition");
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> =
-            [(at.clone(), ResendPartition { done: ProcessedOffsets::default(), end: 9 })].into();
-        let mut resender = Resender::new(&config, partitions, ResendStats::default());
+            [(at.clone(), ResendPartitionState { done: ProcessedOffsets::default(), end: 9 })].into();
+        let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.next_transaction(&GroupMembership::default()).expect("possible").expect("something");
+            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 2);
         let first = &transaction.records[0];
         assert_eq!((first.topic.as_str(), first.partition), ("orders", Some(2)));
@@ -359,12 +373,15 @@ mod tests {
         assert!(resender.on_committed(&mut |_| true));
 
         let done = ProcessedOffsets::new(offset, &metadata[&at]).expect("it is read back");
-        config.query = RecordFilter::default();
-        let mut resender =
-            Resender::new(&config, [(at.clone(), ResendPartition { done, end: 9 })].into(), ResendStats::default());
+        config.filter = RecordFilter::default();
+        let mut resender = DeadLetterResender::new(
+            &config,
+            [(at.clone(), ResendPartitionState { done, end: 9 })].into(),
+            ResendStats::default(),
+        );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.next_transaction(&GroupMembership::default()).expect("possible").expect("something");
+            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         let values = transaction.records.iter().filter_map(|record| record.value.clone());
         assert_eq!(values.collect::<Vec<_>>(), ["1", "2", "7", "8"]);
         assert_eq!((transaction.offsets.expect("offsets").positions[&at].offset, metadata[&at].as_str()), (9, ""));
@@ -374,17 +391,18 @@ mod tests {
     fn a_record_without_origin_is_not_resent() {
         let config = config(1);
         let partitions =
-            [(TopicPartition::new("dead", 0), ResendPartition { done: ProcessedOffsets::default(), end: 9 })].into();
-        let mut resender = Resender::new(&config, partitions, ResendStats::default());
+            [(TopicPartition::new("dead", 0), ResendPartitionState { done: ProcessedOffsets::default(), end: 9 })]
+                .into();
+        let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
         resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
         let (transaction, _) =
-            resender.next_transaction(&GroupMembership::default()).expect("possible").expect("something");
+            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 1, "no more were wanted");
         resender.on_committed(&mut |_| true);
         assert_eq!(
             resender.stats.without_origin,
             Some(("dead-0 at 0 came from gone, which is not there".to_owned(), 2))
         );
-        assert_eq!(resender.next_transaction(&GroupMembership::default()).expect("possible"), None);
+        assert_eq!(resender.next_transaction(&MemberGeneration::default()).expect("possible"), None);
     }
 }

@@ -5,9 +5,9 @@ mod files;
 mod text;
 
 use kafkarium::cli::exit::ExitStatus;
-use kafkarium_cluster::control_socket::ControlServer;
+use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::options::DataLocation;
+use kafkarium_cluster::options::DataDirLocation;
 use kafkarium_command::{Command as Line, Reply};
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use serde_json::{Value, json};
@@ -132,7 +132,7 @@ fn invalid_settings_are_rejected() {
 #[test]
 fn ctl_exits_with_the_result_of_the_command() {
     let home = home();
-    let server = ControlServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
+    let server = ControlSocketServer::bind(&home.path().join("s"), Arc::new(OneBroker)).expect("bound");
     let socket = server.path().to_string_lossy().into_owned();
     let ctl = |args: &[&str]| run(home.path(), &[&["ctl", "--socket", &socket], args].concat());
     let output = |exit, out: &str, err: &str| (exit, out.to_owned(), err.to_owned());
@@ -162,11 +162,11 @@ fn ctl_finds_the_only_running_cluster() {
     let (exit, _, err) = run(home.path(), &["ctl", "heal"]);
     assert!(exit == ExitStatus::Unreachable && err.contains("no kafkarium runs"), "{err}");
     let default = home.path().join(".local/share/kafkarium");
-    let mut held = DataDir::open(&DataLocation::Folder(default)).expect("free");
-    let server = ControlServer::bind(&held.default_socket(), Arc::new(OneBroker)).expect("bound");
-    held.record_holder(Some(server.path().to_owned())).expect("told");
+    let mut held = DataDir::open(&DataDirLocation::Folder(default)).expect("free");
+    let server = ControlSocketServer::bind(&held.default_socket(), Arc::new(OneBroker)).expect("bound");
+    held.record_lock_owner(Some(server.path().to_owned())).expect("told");
     assert_eq!(run(home.path(), &["ctl", "kill", "2"]).0, ExitStatus::Done);
-    let other = DataDir::open(&DataLocation::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");
+    let other = DataDir::open(&DataDirLocation::Folder(home.path().join("run/kafkarium/1-a"))).expect("free");
     let (exit, _, err) = run(home.path(), &["ctl", "kill", "2"]);
     assert!(exit == ExitStatus::Usage && err.contains("several kafkariums run"), "{err}");
     let folder = held.folder().to_string_lossy().into_owned();
@@ -185,7 +185,7 @@ fn data_in_use_are_left_alone() {
     let args = |verb| ["data", verb, "--yes", "--data", "d"];
     let (exit, _, err) = run(home.path(), &args("reset"));
     assert!(exit == ExitStatus::NoInput && !folder.exists(), "{err}");
-    let held = DataDir::open(&DataLocation::Folder(folder.clone())).expect("free");
+    let held = DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free");
     std::fs::write(folder.join("log"), "records").expect("written");
     let (exit, _, err) = run(home.path(), &args("reset"));
     assert!(exit == ExitStatus::DataInUse && err.contains("in use by another kafkarium (process"), "{err}");
@@ -200,7 +200,7 @@ fn data_in_use_are_left_alone() {
 fn data_are_compacted() {
     let home = home();
     let folder = home.path().join("d");
-    drop(DataDir::open(&DataLocation::Folder(folder.clone())).expect("free"));
+    drop(DataDir::open(&DataDirLocation::Folder(folder.clone())).expect("free"));
     let path = folder.join("broker-1.redb");
     let database = redb::Database::create(&path).expect("created");
     let table: redb::TableDefinition<'_, u64, &[u8]> = redb::TableDefinition::new("log");

@@ -3,7 +3,7 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid};
 use kafkarium_command::Reply;
-use kafkarium_observer::view::AttachedStatus;
+use kafkarium_observer::view::AttachedClusterStatus;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use serde_json::{Value, json};
@@ -127,7 +127,8 @@ fn a_password_is_neither_shown_nor_in_a_line() {
 #[test]
 fn a_missing_right_is_shown_with_the_command_that_grants_it() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
-    console.cluster.attached = Some(AttachedStatus { last_response_age_ms: Some(1_200), ..AttachedStatus::default() });
+    console.cluster.attached =
+        Some(AttachedClusterStatus { last_response_age_ms: Some(1_200), ..AttachedClusterStatus::default() });
     console.refresh();
     console.keys("0");
     console.send(Msg::Tick(100));
@@ -150,7 +151,7 @@ fn a_missing_right_is_shown_with_the_command_that_grants_it() {
 #[test]
 fn an_unreachable_cluster_gets_no_requests() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
-    console.cluster.attached = Some(AttachedStatus::default());
+    console.cluster.attached = Some(AttachedClusterStatus::default());
     console.refresh();
     console.keys("0");
     console.send(Msg::Tick(100));

@@ -5,13 +5,13 @@ use super::{FakeConsole, run_in_palette};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, GroupsRequest, TopicsRequest, ViewRequest};
+use kafkarium_observer::view::{ConsoleBackend, GroupsViewRequest, TopicsViewRequest, ViewRequest};
 use kafkarium_tui::commands;
-use kafkarium_tui::driver::{BackendResult, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::overlays::Overlay;
+use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use ratatui::layout::Rect;
@@ -40,7 +40,7 @@ impl SimConsole {
             "link delay 1 2 5ms",
         ] {
             let reply = world.stage.execute(parse_line(line).expect("a command"));
-            assert!(reply.is_done(), "{line}: {reply:?}");
+            assert!(reply.is_success(), "{line}: {reply:?}");
         }
         world.stage.advance(Duration::from_millis(3_000));
         while world.stage.advance(Duration::ZERO) {}
@@ -67,12 +67,12 @@ impl SimConsole {
                     _ => false,
                 };
                 self.changes.extend(acts.then(|| cmd.clone()));
-                if let BackendResult::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
+                if let CmdDispatch::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
                     queue.extend(response);
                 }
             }
         }
-        drop(self.stage.replies());
+        drop(self.stage.take_replies());
     }
 
     fn press(&mut self, code: KeyCode) {
@@ -83,8 +83,8 @@ impl SimConsole {
     fn cluster_state(&mut self) -> String {
         let request = ViewRequest {
             row_count: 200,
-            groups: Some(GroupsRequest { row_count: 50, ..GroupsRequest::default() }),
-            topics: Some(TopicsRequest { row_count: 50, ..TopicsRequest::default() }),
+            groups: Some(GroupsViewRequest { row_count: 50, ..GroupsViewRequest::default() }),
+            topics: Some(TopicsViewRequest { row_count: 50, ..TopicsViewRequest::default() }),
             ..ViewRequest::default()
         };
         let view = self.stage.view(&request);
@@ -113,7 +113,7 @@ fn an_incomplete_command_runs_nothing() {
         world.send(Msg::Paste(text.clone()));
         world.press(KeyCode::Enter);
         assert_eq!(world.changes, [], "{text}");
-        assert!(!matches!(world.model.overlays.last(), Some(Overlay::Confirm(_))), "{text} is asked for");
+        assert!(!matches!(world.model.overlays.last(), Some(Dialog::Confirm(_))), "{text} is asked for");
     }
     assert_eq!(world.cluster_state(), before);
 }
@@ -133,7 +133,7 @@ fn the_first_item_of_every_menu_is_harmless_or_shows_a_preview() {
                 world.model.screen = screen;
                 world.refresh();
                 world.press(opens);
-                if matches!(world.model.overlays.last(), Some(Overlay::Menu(_))) {
+                if matches!(world.model.overlays.last(), Some(Dialog::Menu(_))) {
                     menus.insert((screen, tabs, format!("{opens:?}")));
                     world.press(KeyCode::Enter);
                 }
@@ -194,7 +194,7 @@ fn words_that_people_type_lead_to_what_they_mean() {
         assert!(console.cluster.submitted.is_empty());
     }
     let line = |console: &FakeConsole| match console.model.overlays.last() {
-        Some(Overlay::Palette(palette)) => palette.line().to_owned(),
+        Some(Dialog::Palette(palette)) => palette.line().to_owned(),
         other => panic!("{other:?}"),
     };
     for (typed, completed) in [

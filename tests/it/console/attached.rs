@@ -4,7 +4,7 @@
 use super::fake::Scenario;
 use super::fake::fake_attached::missing_sizes;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_observer::view::AttachedStatus;
+use kafkarium_observer::view::AttachedClusterStatus;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
@@ -12,11 +12,11 @@ use kafkarium_tui::theme::ThemeName;
 /// A console that is attached to the scripted cluster.
 pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u16) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme(ThemeName::Dark), columns, rows);
-    console.cluster.attached = Some(AttachedStatus {
+    console.cluster.attached = Some(AttachedClusterStatus {
         may_change,
         last_response_age_ms: Some(1_200),
         missing: vec![missing_sizes()],
-        ..AttachedStatus::default()
+        ..AttachedClusterStatus::default()
     });
     console.refresh();
     console
@@ -123,15 +123,15 @@ fn screens_without_remote_data_show_the_reason() {
 fn an_unreachable_cluster_shows_the_age_of_its_data() {
     let mut console = attached_console(Scenario::Healthy, false, 160, 45);
     let connection_errors = vec![("kafka-1:9092".to_owned(), "connection refused".to_owned())];
-    console.cluster.attached = Some(AttachedStatus {
+    console.cluster.attached = Some(AttachedClusterStatus {
         last_response_age_ms: Some(14_000),
         connection_errors: connection_errors.clone(),
-        ..AttachedStatus::default()
+        ..AttachedClusterStatus::default()
     });
     console.refresh();
     let text = console.text();
     assert!(text.contains("Nothing heard from prod-eu for 14.0 s. What you see is from 12:04:17"), "{text}");
-    console.cluster.attached = Some(AttachedStatus { connection_errors, ..AttachedStatus::default() });
+    console.cluster.attached = Some(AttachedClusterStatus { connection_errors, ..AttachedClusterStatus::default() });
     console.refresh();
     let text = console.text();
     assert!(

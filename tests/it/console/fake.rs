@@ -17,7 +17,7 @@ mod fake_topics;
 mod fake_xray;
 
 use kafkarium_command::{
-    CommandDoc, CommandOutcome, Completion, CompletionSource, CompletionValue, DisplayRecord, ProduceDraft,
+    CommandDoc, CommandOutcome, CompletionCandidate, CompletionSource, DisplayRecord, LineCompletion, ProduceFormInput,
     command_docs, complete,
 };
 use kafkarium_observer::view::*;
@@ -111,11 +111,11 @@ pub struct FakeCluster {
     /// It was recorded for ten seconds, four times a second, and at its facts.
     pub has_recording: bool,
     /// The cluster is remote.
-    pub attached: Option<AttachedStatus>,
+    pub attached: Option<AttachedClusterStatus>,
     /// Every line that was submitted.
     pub submitted: Vec<String>,
     /// Everything produced by hand.
-    pub produced: Vec<ProduceDraft>,
+    pub produced: Vec<ProduceFormInput>,
     /// The commands that asked for records before and after an application.
     pub tapped: Vec<String>,
     /// Passwords that were set.
@@ -190,9 +190,9 @@ impl FakeCluster {
             fenced_at_ms: None,
             last_heartbeat_ms: None,
             quorum: match id {
-                1 => QuorumRole::Controller,
-                2 | 3 => QuorumRole::Voter,
-                _ => QuorumRole::Observer,
+                1 => QuorumRoleView::Controller,
+                2 | 3 => QuorumRoleView::Voter,
+                _ => QuorumRoleView::Observer,
             },
             leaders: [8, 4, 8, 8, 3][(id as usize - 1) % 5],
             replicas: [17, 11, 18, 17, 9][(id as usize - 1) % 5],
@@ -204,10 +204,10 @@ impl FakeCluster {
             disk_bytes: Some(41_000_000 * id as u64),
             disk_used_permille: (id != 3).then_some(380 + 20 * id as u16),
             faults: Vec::new(),
-            next_wake: (id == 1).then(|| NextWake { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
+            next_wake: (id == 1).then(|| NextBrokerTimer { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
         };
         if id == 5 && !matches!(self.scenario, Scenario::Large | Scenario::Healthy) {
-            card.faults = vec![FaultChip { kind: FaultKind::Slow, text: "+200 ms".into() }];
+            card.faults = vec![FaultBadge { kind: FaultKind::Slow, text: "+200 ms".into() }];
         }
         let kill = |card: &mut BrokerCard, ago: u64, fence: u64| {
             card.state = BrokerState::Killed;
@@ -251,12 +251,13 @@ impl FakeCluster {
         let stalled = severity == PartitionSeverity::Stalled;
         let waiting = if stalled { 415 } else { 2 };
         let end = high_watermark + waiting;
-        let replicas: Vec<ReplicaBar> = replicas.split(' ').map(|text| self.replica(text, end)).collect();
+        let replicas: Vec<ReplicaView> = replicas.split(' ').map(|text| self.replica(text, end)).collect();
         let isr = replicas.iter().filter(|replica| replica.in_isr).map(|replica| replica.broker).collect();
-        let leader = replicas.iter().find(|replica| replica.role == ReplicaRole::Leader).map(|replica| replica.broker);
+        let leader =
+            replicas.iter().find(|replica| replica.role == ReplicaStatus::Leader).map(|replica| replica.broker);
         PartitionRow {
             name: PartitionName::new(topic, partition.parse().expect("a number")),
-            folded: FoldedPartitions::default(),
+            folded: CollapsedPartitions::default(),
             severity,
             leader,
             leader_epoch: epoch,
@@ -274,30 +275,30 @@ impl FakeCluster {
         }
     }
 
-    fn replica(&self, text: &str, end: i64) -> ReplicaBar {
+    fn replica(&self, text: &str, end: i64) -> ReplicaView {
         let (broker, rest) = text.split_at(1);
         let (role, behind) = rest.split_at(1);
         let behind: u64 = behind.parse().expect("a number");
         let healthy = self.scenario == Scenario::Healthy;
         let role = match role {
-            "L" => ReplicaRole::Leader,
-            "l" if healthy => ReplicaRole::Leader,
-            "s" => ReplicaRole::InSync,
-            "d" | "o" if healthy => ReplicaRole::InSync,
-            "d" if self.scenario == Scenario::CatchingUp => ReplicaRole::CatchingUp,
-            "d" => ReplicaRole::Dead,
-            "l" => ReplicaRole::LastComplete,
-            _ => ReplicaRole::OutOfSync,
+            "L" => ReplicaStatus::Leader,
+            "l" if healthy => ReplicaStatus::Leader,
+            "s" => ReplicaStatus::InSync,
+            "d" | "o" if healthy => ReplicaStatus::InSync,
+            "d" if self.scenario == Scenario::CatchingUp => ReplicaStatus::CatchingUp,
+            "d" => ReplicaStatus::Dead,
+            "l" => ReplicaStatus::LastComplete,
+            _ => ReplicaStatus::OutOfSync,
         };
         let behind = if healthy { behind.min(1) } else { behind };
-        ReplicaBar {
+        ReplicaView {
             broker: BrokerId(broker.parse().expect("a number")),
             role,
             log_start: 0,
             log_end: Some(end - behind as i64),
             behind,
             to_truncate: 0,
-            in_isr: matches!(role, ReplicaRole::Leader | ReplicaRole::InSync | ReplicaRole::LastComplete),
+            in_isr: matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync | ReplicaStatus::LastComplete),
         }
     }
 
@@ -372,7 +373,7 @@ impl FakeCluster {
     }
 
     fn health_summary(&self) -> HealthSummary {
-        let worst = |name: (&str, i32), severity, ago: u64, broker| WorstPartition {
+        let worst = |name: (&str, i32), severity, ago: u64, broker| UnhealthyPartition {
             name: PartitionName::new(name.0, name.1),
             severity,
             since_ms: NOW_MS - ago,
@@ -402,7 +403,7 @@ impl FakeCluster {
                 ..HealthSummary::default()
             },
             Scenario::CatchingUp => HealthSummary {
-                catching_up: vec![CatchUp { broker: BrokerId(2), replicas: 5, records: 1_022, truncated: 14 }],
+                catching_up: vec![BrokerCatchUp { broker: BrokerId(2), replicas: 5, records: 1_022, truncated: 14 }],
                 worst: vec![payments],
                 ..HealthSummary::default()
             },
@@ -432,19 +433,19 @@ impl FakeCluster {
             kind,
             text: text.into(),
             broker: broker.map(BrokerId),
-            partition: (kind == EventKind::IsrShrunk).then(|| PartitionName::new("clicks", 1)),
+            partition: (kind == TimelineEventKind::IsrShrunk).then(|| PartitionName::new("clicks", 1)),
         };
         let mut events = Vec::new();
         if !matches!(self.scenario, Scenario::Healthy | Scenario::Empty | Scenario::Large) {
-            events.push(event(1, 46_000, true, EventKind::DiskSlow, "broker 5 disk +200 ms", Some(5)));
-            events.push(event(2, 31_000, false, EventKind::IsrShrunk, "clicks-1 ISR 2,5 → 2", None));
+            events.push(event(1, 46_000, true, TimelineEventKind::DiskSlow, "broker 5 disk +200 ms", Some(5)));
+            events.push(event(2, 31_000, false, TimelineEventKind::IsrShrunk, "clicks-1 ISR 2,5 → 2", None));
         }
         if self.has_dead_broker() {
-            events.push(event(3, 2_400, true, EventKind::BrokerDied, "kill −9 broker 2", Some(2)));
+            events.push(event(3, 2_400, true, TimelineEventKind::BrokerDied, "kill −9 broker 2", Some(2)));
         }
         if self.scenario == Scenario::Failover {
-            events.push(event(4, 1_200, false, EventKind::Fenced, "fenced 2, 3 leaders", Some(2)));
-            events.push(event(5, 600, false, EventKind::LeaderElected, "orders-0 led by 3, epoch 8", Some(3)));
+            events.push(event(4, 1_200, false, TimelineEventKind::Fenced, "fenced 2, 3 leaders", Some(2)));
+            events.push(event(5, 600, false, TimelineEventKind::LeaderElected, "orders-0 led by 3, epoch 8", Some(3)));
         }
         let samples = request.strip_samples as u64;
         Timeline {
@@ -468,11 +469,15 @@ impl FakeCluster {
             about: about.clone(),
             question: "Why does payments-2's high watermark stand at 40,418?".into(),
             steps: vec![
-                step(46_000, EventKind::DiskSlow, "You slowed broker 5's disk by 200 ms a write."),
-                step(44_200, EventKind::HighWatermarkStalled, "Its fetches now take 410 ms; it is 412 records behind."),
+                step(46_000, TimelineEventKind::DiskSlow, "You slowed broker 5's disk by 200 ms a write."),
+                step(
+                    44_200,
+                    TimelineEventKind::HighWatermarkStalled,
+                    "Its fetches now take 410 ms; it is 412 records behind.",
+                ),
                 ExplanationStep {
                     at_ms: NOW_MS + 26_900,
-                    kind: EventKind::IsrShrunk,
+                    kind: TimelineEventKind::IsrShrunk,
                     text:
                         "If nothing changes, 5 leaves the ISR (replica.lag.time.max.ms = 30 s) and the high watermark \
                            jumps to 40,830."
@@ -496,11 +501,11 @@ fn recorded_times() -> Vec<u64> {
 /// The facts of a failover that are in the recording, and when they happened.
 const EVENTS: [(u64, u64); 3] = [(3, NOW_MS - 2_400), (4, NOW_MS - 1_200), (5, NOW_MS - 600)];
 
-fn recording_range(at_ms: Option<u64>) -> RecordedRange {
+fn recording_range(at_ms: Option<u64>) -> RecordedTimeRange {
     let times = recorded_times();
     let shown = at_ms.unwrap_or(NOW_MS);
     let event_before = EVENTS.into_iter().rfind(|(_, at)| *at < shown);
-    RecordedRange {
+    RecordedTimeRange {
         first_ms: times[0],
         last_ms: times[times.len() - 1],
         previous_ms: times.iter().copied().rfind(|at| *at < shown),
@@ -537,7 +542,7 @@ impl FakeCluster {
 
 impl FakeCluster {
     /// The groups; their lag is still unknown if `is_asking` is set.
-    fn groups(&self, request: &GroupsRequest) -> GroupsView {
+    fn groups(&self, request: &GroupsViewRequest) -> GroupsView {
         let mut groups = fake_groups::view(request, NOW_MS, self.scenario);
         if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
             groups.rows.iter_mut().for_each(|row| (row.lag, row.is_lag_awaited) = (None, true));
@@ -578,13 +583,13 @@ impl ConsoleBackend for FakeCluster {
                 settings: None,
                 name: "local".into(),
                 bootstrap_servers: servers.join(","),
-                can: Capabilities {
+                can: HostCapabilities {
                     pause: true,
                     slow: true,
                     recall: self.has_recording,
                     faults: true,
                     sql: true,
-                    ..Capabilities::default()
+                    ..HostCapabilities::default()
                 },
                 notice: None,
                 quit_loses: (self.scenario == Scenario::Large).then(|| "The data of this run is removed.".into()),
@@ -618,11 +623,11 @@ impl ConsoleBackend for FakeCluster {
         })
     }
 
-    fn preview(&self, line: &str) -> Option<RequestPreview> {
+    fn preview(&self, line: &str) -> Option<DeletionPreview> {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
-    fn changed(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewChange {
         ViewChange::Nothing
     }
 
@@ -638,58 +643,59 @@ impl ConsoleBackend for FakeCluster {
             "topic list" => {
                 CommandOutcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] }
             }
-            "start 4" => CommandOutcome::Failed { reason: "Broker 4 is up already".into(), next: String::new() },
+            "start 4" => CommandOutcome::Failed { reason: "Broker 4 is up already".into(), hint: String::new() },
             _ => CommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() },
         };
         self.reply(line, outcome)
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         std::mem::take(&mut self.replies)
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
         let (severity, text) = match line {
-            "kill 2" if self.has_dead_broker() => (Severity::Refused, "Broker 2 is dead already."),
-            "kill 3" => (Severity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
-            "kill 2" => (Severity::Notice, "4 partitions get new leaders."),
-            "powerloss 3" => (Severity::Severe, "31 records that are not synced are lost."),
-            "topic delete orders" => (Severity::Severe, "This removes 6 partitions and 610 MB of records."),
+            "kill 2" if self.has_dead_broker() => (EffectSeverity::Refused, "Broker 2 is dead already."),
+            "kill 3" => (EffectSeverity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
+            "kill 2" => (EffectSeverity::Notice, "4 partitions get new leaders."),
+            "powerloss 3" => (EffectSeverity::Severe, "31 records that are not synced are lost."),
+            "topic delete orders" => (EffectSeverity::Severe, "This removes 6 partitions and 610 MB of records."),
             _ => return None,
         };
         Some(PredictedEffect { severity, text: text.into() })
     }
 
-    fn undo_of(&self, line: &str) -> Option<String> {
+    fn undo_command(&self, line: &str) -> Option<String> {
         line.strip_prefix("kill ").map(|broker| format!("start {broker}"))
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         struct FakeNames;
         impl CompletionSource for FakeNames {
-            fn brokers(&self) -> Vec<CompletionValue> {
-                let value = |id: i32| CompletionValue {
+            fn brokers(&self) -> Vec<CompletionCandidate> {
+                let value = |id: i32| CompletionCandidate {
                     text: id.to_string(),
                     note: if id == 2 { "already dead".into() } else { "up".into() },
                     is_rejected: id == 2,
                 };
                 (1..=5).map(value).collect()
             }
-            fn topics(&self, start: &str) -> Vec<CompletionValue> {
+            fn topics(&self, start: &str) -> Vec<CompletionCandidate> {
                 let names = ["clicks", "orders", "payments"];
-                let value = |name: &&str| CompletionValue { text: (*name).into(), ..CompletionValue::default() };
+                let value =
+                    |name: &&str| CompletionCandidate { text: (*name).into(), ..CompletionCandidate::default() };
                 names.iter().filter(|name| name.starts_with(start)).map(value).collect()
             }
-            fn partitions(&self, _: &str) -> Vec<CompletionValue> {
+            fn partitions(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn groups(&self, _: &str) -> Vec<CompletionValue> {
+            fn groups(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn transactional_ids(&self, _: &str) -> Vec<CompletionValue> {
+            fn transactional_ids(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn settings(&self, _: &str) -> Vec<CompletionValue> {
+            fn settings(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
         }
@@ -706,12 +712,12 @@ impl ConsoleBackend for FakeCluster {
         [("clicks", 4), ("orders", 6), ("payments", 4)].into_iter().map(topic).take(limit).collect()
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         self.produced.push(draft.clone());
         self.reply("produce", CommandOutcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() })
     }
 
-    fn open_reader(&mut self, _request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TopicReadRequest) -> TailId {
         TailId(1)
     }
 

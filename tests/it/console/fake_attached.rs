@@ -1,11 +1,12 @@
 //! The scripted cluster as a remote one.
 
 use kafkarium_observer::view::{
-    AttachedStatus, BrokerState, Capabilities, ClusterView, HostInfo, MissingData, RequestPreview,
+    AttachedClusterStatus, BrokerState, ClusterView, DeletionPreview, HostCapabilities, HostInfo,
+    UnavailableClusterData,
 };
 
 /// The same picture without data that clients cannot get.
-pub fn as_attached(mut view: ClusterView, attached: &AttachedStatus) -> ClusterView {
+pub fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> ClusterView {
     for card in &mut view.brokers {
         (card.bytes_in_per_s, card.bytes_out_per_s, card.next_wake) = (None, None, None);
         card.faults.clear();
@@ -28,7 +29,7 @@ pub fn as_attached(mut view: ClusterView, attached: &AttachedStatus) -> ClusterV
     view.host = HostInfo {
         name: "prod-eu".to_owned(),
         bootstrap_servers: "kafka-1.prod-eu:9092".to_owned(),
-        can: Capabilities { pause: true, refresh: true, ..Capabilities::default() },
+        can: HostCapabilities { pause: true, refresh: true, ..HostCapabilities::default() },
         attached: Some(attached.clone()),
         ..HostInfo::default()
     };
@@ -36,9 +37,9 @@ pub fn as_attached(mut view: ClusterView, attached: &AttachedStatus) -> ClusterV
 }
 
 /// The effect of a line.
-pub fn preview(line: &str) -> Option<RequestPreview> {
+pub fn preview(line: &str) -> Option<DeletionPreview> {
     let name = line.strip_prefix("topic delete ")?;
-    Some(RequestPreview {
+    Some(DeletionPreview {
         name: name.to_owned(),
         users: vec![
             "billing reads it: 2 members, lag 12".to_owned(),
@@ -51,9 +52,9 @@ pub fn preview(line: &str) -> Option<RequestPreview> {
 }
 
 /// A cluster that hides its sizes.
-pub fn missing_sizes() -> MissingData {
-    MissingData {
-        kind: kafkarium_observer::view::DataKind::Sizes,
+pub fn missing_sizes() -> UnavailableClusterData {
+    UnavailableClusterData {
+        kind: kafkarium_observer::view::ClusterDataKind::Sizes,
         reason: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
         remedy: "Describe on the cluster shows them".to_owned(),
     }

@@ -3,8 +3,8 @@
 use super::NOW_MS;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_observer::view::{
-    ActiveFault, BrokerId, CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint,
-    LinkReplication, LinkTraffic, LinkView, Severity,
+    ActiveFault, BrokerId, CommandImpact, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ImpactItem,
+    ImpactKind, LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use std::time::Duration;
 
@@ -26,12 +26,12 @@ pub fn link_faults() -> Vec<ActiveFault> {
 }
 
 /// The details that the screen requests.
-pub fn view(request: FaultsRequest) -> Box<FaultsView> {
+pub fn view(request: FaultsViewRequest) -> Box<FaultsView> {
     Box::new(FaultsView { link: request.link.map(link_view), impact: request.line.map(forecast) })
 }
 
 /// The details of a link: the one from 1 to 5 is cut, and so on.
-fn link_view(ends: (BrokerId, BrokerId)) -> LinkView {
+fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
     let faults = match (ends.0.0, ends.1.0) {
         (1, 5) => LinkFaults { is_cut: true, ..LinkFaults::default() },
         (3, 4) | (4, 3) => {
@@ -40,8 +40,8 @@ fn link_view(ends: (BrokerId, BrokerId)) -> LinkView {
         (-1, 3) => LinkFaults { loss_per_million: 50_000, ..LinkFaults::default() },
         _ => LinkFaults::default(),
     };
-    let copies = |partitions, in_sync, behind| LinkReplication { partitions, in_sync, behind };
-    LinkView {
+    let copies = |partitions, in_sync, behind| LinkReplicationStats { partitions, in_sync, behind };
+    NetworkLinkView {
         ends,
         faults,
         held: 0,
@@ -59,11 +59,11 @@ fn link_view(ends: (BrokerId, BrokerId)) -> LinkView {
 
 /// The effect of a line; broker 5 has not reported anything.
 fn forecast(line: String) -> CommandImpact {
-    let point = |kind, count: Option<u64>, text: &str| ImpactPoint { kind, count, text: text.to_owned() };
+    let point = |kind, count: Option<u64>, text: &str| ImpactItem { kind, count, text: text.to_owned() };
     let points = match line.as_str() {
         "kill 5" => vec![point(ImpactKind::Unknown, None, "not known: no broker has reported yet")],
         "start 2" => {
-            vec![point(ImpactKind::Other(Severity::Notice), None, "It copies what it missed in 11 partitions.")]
+            vec![point(ImpactKind::Other(EffectSeverity::Notice), None, "It copies what it missed in 11 partitions.")]
         }
         _ => vec![
             point(ImpactKind::NewLeader, Some(8), "partitions elect a new leader"),

@@ -9,9 +9,9 @@ use std::sync::Arc;
 /// The number of groups in large scenes.
 const LARGE_GROUP_COUNT: usize = 500;
 
-fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<usize>) -> GroupPartition {
+fn partition(topic: &str, number: i32, committed: i64, end: i64, owner: Option<usize>) -> GroupPartitionView {
     let lag = u64::try_from(end - committed).unwrap_or(0);
-    GroupPartition {
+    GroupPartitionView {
         stalled_ms: 0,
         name: PartitionName::new(topic, number),
         committed: Some(committed),
@@ -84,7 +84,7 @@ fn classic_group(now_ms: u64) -> GroupDetail {
                 at_ms: now_ms - 252_000,
                 generation: Some(41),
                 cause: "billing-9-0f3a9b7c joined".into(),
-                effect: Some(RebalanceEffect { took_ms: Some(340), moved: 2, members: 3 }),
+                effect: Some(RebalanceOutcome { took_ms: Some(340), moved: 2, members: 3 }),
             },
             GroupRebalance {
                 at_ms: now_ms - 590_000,
@@ -97,8 +97,8 @@ fn classic_group(now_ms: u64) -> GroupDetail {
 }
 
 /// A partition of a share group, which commits no offset.
-fn share_partition(number: i32) -> GroupPartition {
-    GroupPartition {
+fn share_partition(number: i32) -> GroupPartitionView {
+    GroupPartitionView {
         committed: None,
         end: None,
         behind_ms: None,
@@ -215,7 +215,7 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 }
 
 /// The groups that a host would return.
-pub fn view(request: &GroupsRequest, now_ms: u64, scene: Scenario) -> GroupsView {
+pub fn view(request: &GroupsViewRequest, now_ms: u64, scene: Scenario) -> GroupsView {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag| GroupRow {

@@ -1,6 +1,6 @@
 //! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
 
-use kafkarium_observer::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
+use kafkarium_observer::view::{PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph, PipelineTopic};
 use std::sync::Arc;
 
 fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> PipelineEdge {
@@ -16,9 +16,9 @@ fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>
 }
 
 /// An application with one group of its name, if it reads.
-fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) -> Application {
+fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) -> PipelineApplication {
     let group = (!reads.is_empty()).then(|| Arc::from(name));
-    Application {
+    PipelineApplication {
         name: Arc::from(name),
         members: if group.is_some() { 2 } else { 0 },
         groups: group.into_iter().collect(),
@@ -26,12 +26,12 @@ fn application(name: &str, reads: Vec<PipelineEdge>, writes: Vec<PipelineEdge>) 
         history: (0..16).map(|sample| 300 + sample * 7 % 50).collect(),
         reads,
         writes,
-        ..Application::default()
+        ..PipelineApplication::default()
     }
 }
 
 /// The applications and topics of the scripted cluster, with its bottleneck.
-pub fn view() -> Pipelines {
+pub fn view() -> PipelineGraph {
     let topic = |(name, partitions, records_per_s): (&str, usize, u64)| PipelineTopic {
         name: Arc::from(name),
         partitions,
@@ -39,7 +39,7 @@ pub fn view() -> Pipelines {
         history: (0..16).map(|sample| records_per_s + sample * 5 % 20).collect(),
         ..PipelineTopic::default()
     };
-    Pipelines {
+    PipelineGraph {
         applications: vec![
             application("crm-import", vec![], vec![edge("customers", 12, None, None)]),
             application("dashboard", vec![edge("big-orders", 410, Some(3), Some(40))], vec![]),
@@ -65,7 +65,7 @@ pub fn view() -> Pipelines {
         ]
         .map(topic)
         .into(),
-        bottleneck: Some(Bottleneck {
+        bottleneck: Some(PipelineBottleneck {
             application: Arc::from("enrich"),
             topic: Arc::from("orders"),
             waits: 8_980,

@@ -49,7 +49,7 @@ fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'sta
     TopicSetting { name, value: Some(value.into()), set_by, default: Some(default), doc }
 }
 
-fn failover_row(index: usize, request: &TopicsRequest) -> TopicRow {
+fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {
     let (name, [partitions, replicas, no_leader, stalled, under_replicated], [records_per_s, megabytes]) =
         FAILOVER_TOPICS[index];
     let severity = match (no_leader, stalled, under_replicated) {
@@ -80,7 +80,7 @@ fn failover_row(index: usize, request: &TopicsRequest) -> TopicRow {
 }
 
 /// The requested window.
-pub fn view(request: &TopicsRequest, scene: Scenario) -> TopicsView {
+pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicsView {
     let total = match scene {
         Scenario::Large => 500,
         Scenario::Failover => FAILOVER_TOPICS.len(),
@@ -111,12 +111,12 @@ pub fn view(request: &TopicsRequest, scene: Scenario) -> TopicsView {
         rows: (request.first_row..total.min(request.first_row + request.row_count)).map(row).collect(),
         first_row: request.first_row,
         total,
-        own: TopicSums {
+        own: TopicTotals {
             topics: total as u32,
             partitions: (0..total).map(|index| row(index).partitions).sum(),
             bytes: (0..total).map(|index| row(index).bytes).sum::<Option<u64>>(),
         },
-        internal: TopicSums::default(),
+        internal: TopicTotals::default(),
         selected_index: selected,
         detail: (total > 0)
             .then(|| Box::new(TopicDetail { row: row(selected), settings: SETTINGS.map(setting).into() })),

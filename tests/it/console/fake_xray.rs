@@ -31,14 +31,20 @@ fn batches(end: i64, request: &PartitionDetailRequest) -> Arc<[BatchSummary]> {
     all.filter(|head| head.base_offset < end.min(request.to) && head.last_offset >= request.from).collect()
 }
 
-fn replica(broker: i32, role: ReplicaRole, end: i64, epochs: usize, request: &PartitionDetailRequest) -> ReplicaDetail {
-    ReplicaDetail {
+fn replica(
+    broker: i32,
+    role: ReplicaStatus,
+    end: i64,
+    epochs: usize,
+    request: &PartitionDetailRequest,
+) -> ReplicaLogView {
+    ReplicaLogView {
         broker: BrokerId(broker),
         role,
         leader_epoch: Some(EPOCHS[epochs - 1].0),
         log_start: 12_604,
         log_end: Some(end),
-        in_isr: matches!(role, ReplicaRole::Leader | ReplicaRole::InSync),
+        in_isr: matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync),
         behind: (LOG_END - end) as u64,
         diverges_at: None,
         // No one has read this log before its first batch.
@@ -49,8 +55,8 @@ fn replica(broker: i32, role: ReplicaRole, end: i64, epochs: usize, request: &Pa
 }
 
 /// The replica on broker 2 at this stage of the scene, and its truncation.
-fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (ReplicaDetail, Option<Truncation>) {
-    let cut = Truncation {
+fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (ReplicaLogView, Option<TruncationView>) {
+    let cut = TruncationView {
         broker: BrokerId(2),
         leader: Some(BrokerId(3)),
         from: 12_854,
@@ -61,22 +67,22 @@ fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (Repl
         at_ms: None,
         is_over: false,
     };
-    let diverging = ReplicaDetail {
+    let diverging = ReplicaLogView {
         diverges_at: Some(DIVERGING_OFFSET),
         behind: 33,
-        ..replica(2, ReplicaRole::Dead, 12_854, 2, request)
+        ..replica(2, ReplicaStatus::Dead, 12_854, 2, request)
     };
     match scene {
         Scenario::Failover | Scenario::BeforeFencing => (diverging, Some(cut)),
         Scenario::CatchingUp => {
-            let truncation = Truncation { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
-            (replica(2, ReplicaRole::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
+            let truncation = TruncationView { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
+            (replica(2, ReplicaStatus::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
         }
         Scenario::Large => {
-            let truncation = Truncation { stage: TruncationStage::FindingDivergence, ..cut };
-            (ReplicaDetail { role: ReplicaRole::OutOfSync, ..diverging }, Some(truncation))
+            let truncation = TruncationView { stage: TruncationStage::FindingDivergence, ..cut };
+            (ReplicaLogView { role: ReplicaStatus::OutOfSync, ..diverging }, Some(truncation))
         }
-        _ => (replica(2, ReplicaRole::InSync, 12_866, 3, request), None),
+        _ => (replica(2, ReplicaStatus::InSync, 12_866, 3, request), None),
     }
 }
 
@@ -120,8 +126,8 @@ pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<Par
         reason: String::new(),
         replicas: vec![
             second,
-            replica(3, ReplicaRole::Leader, LOG_END, 3, request),
-            replica(1, ReplicaRole::InSync, 12_866, 3, request),
+            replica(3, ReplicaStatus::Leader, LOG_END, 3, request),
+            replica(1, ReplicaStatus::InSync, 12_866, 3, request),
         ],
         producers: [(9_001, 17, 12_860, Some(12_860)), (4_001, 481, 12_872, None), (4_002, 96, 12_865, None)]
             .map(producer)

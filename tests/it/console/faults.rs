@@ -95,7 +95,7 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
     let copies = brokers.min(3);
     let mut execute = |line: &str| {
         let reply = stage.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
         for _ in 0..20 {
             stage.advance(Duration::from_millis(50));
             while stage.advance(Duration::ZERO) {}

@@ -7,7 +7,7 @@ use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::overlays::Overlay;
+use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::text_input::INPUT_CHARS_MAX;
 use kafkarium_tui::theme::{ColorDepth, ThemeName};
 use std::sync::Arc;
@@ -55,7 +55,7 @@ fn a_click_on_a_tab_opens_it() {
         for screen in Screen::ALL {
             let text = console.text();
             let header = text.lines().next().expect("a header");
-            let before = header.split(&format!(" {} ", screen.digit())).next().expect("the tab");
+            let before = header.split(&format!(" {} ", screen.tab_key())).next().expect("the tab");
             let column = before.chars().count() as u16 + 1;
             let kind = MouseEventKind::Down(MouseButton::Left);
             console.send(Msg::Mouse(MouseEvent { kind, column, row: 0, modifiers: KeyModifiers::NONE }));
@@ -76,7 +76,7 @@ fn typed_and_pasted_text_has_a_limit_that_is_reported() {
         console.send(Msg::Paste(long.clone()));
         console.keys("yz");
         let typed = match (console.model.overlays.last(), &console.model.cluster.list.filter_input) {
-            (Some(Overlay::Palette(palette)), _) => palette.line().chars().count(),
+            (Some(Dialog::Palette(palette)), _) => palette.line().chars().count(),
             (None, Some(input)) => input.value().chars().count(),
             _ => INPUT_CHARS_MAX,
         };
@@ -99,7 +99,7 @@ fn a_preview_of_one_screen_does_not_hide_the_keys_of_another() {
 fn a_message_covers_neither_the_newest_part_of_the_timeline_nor_any_keys() {
     for (columns, rows) in [(80, 24), (120, 36), (160, 45)] {
         let mut console = FakeConsole::dark(Scenario::Failover, columns, rows);
-        let (frame, before) = (console.model.frame().expect("large enough"), console.text());
+        let (frame, before) = (console.model.layout().expect("large enough"), console.text());
         console.send(Msg::Notice { is_ok: false, text: "Something did not work out".into() });
         let after = console.text();
         let below = usize::from(frame.timeline.y);
@@ -122,8 +122,8 @@ fn w_explains_the_headline_on_every_screen() {
     {
         for screen in Screen::ALL {
             let mut console = FakeConsole::dark(scene, 120, 36);
-            console.keys(screen.digit());
-            let about = headline::cluster_headline(&console.model.view).about;
+            console.keys(screen.tab_key());
+            let about = headline::cluster_headline(&console.model.view).subject;
             console.keys("w");
             let requested = console.model.view_request().explain;
             assert_eq!(requested, Some(about), "{}", screen.name());
@@ -175,7 +175,7 @@ fn a_password_is_masked_while_it_is_typed() {
     let text = console.text();
     assert!(text.contains("ssl.key.password=•••••••") && !text.contains("hunter"), "{text}");
     let line = match console.model.overlays.last() {
-        Some(Overlay::Palette(palette)) => palette.line(),
+        Some(Dialog::Palette(palette)) => palette.line(),
         other => panic!("{other:?}"),
     };
     assert_eq!(line, "config alter broker 1 --set ssl.key.password=hunter2", "the line itself stays as it is");
@@ -187,7 +187,7 @@ fn every_screen_has_a_picture_at_the_smallest_and_the_usual_size() {
     for screen in Screen::ALL {
         for (columns, rows) in [(80, 24), (120, 36)] {
             let mut console = FakeConsole::dark(Scenario::Healthy, columns, rows);
-            console.keys(screen.digit());
+            console.keys(screen.tab_key());
             let name = format!("every_{}_{columns}x{rows}", screen.name().to_lowercase());
             insta::assert_snapshot!(name, format!("{}\n{}", console.text(), super::style_grid(&console.buffer())));
         }

@@ -7,15 +7,15 @@ use kafkarium_cluster::player::{LessonBackend, interactive_sim};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_lessons::lessons;
-use kafkarium_observer::lesson_model::{ScenePart, ShownPart};
+use kafkarium_observer::lesson_model::{LessonPart, ShownLessonPart};
 use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{BackendResult, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::screens::learn::text::LessonText;
-use kafkarium_tui::screens::learn::votes::Votes;
+use kafkarium_tui::screens::learn::text::RenderedLesson;
+use kafkarium_tui::screens::learn::votes::QuizVotes;
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
@@ -55,8 +55,8 @@ impl LessonConsole {
         let mut others = Vec::new();
         for cmd in update(&mut self.model, msg) {
             match execute_on_backend(&mut self.stage, cmd) {
-                BackendResult::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
-                BackendResult::Unhandled(cmd) => others.push(cmd),
+                CmdDispatch::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
+                CmdDispatch::Unhandled(cmd) => others.push(cmd),
             }
         }
         self.refresh();
@@ -204,7 +204,7 @@ fn a_class_raises_its_hands() {
     let mut reader = LessonConsole::new("one-to-four-consumers", ThemeName::Dark, 160, 45);
     reader.advance_until(|state| *state == LessonState::Asking);
     reader.press(KeyCode::Char('#'));
-    assert_eq!(reader.model.learn.votes, Votes::default(), "only a presenter counts");
+    assert_eq!(reader.model.learn.votes, QuizVotes::default(), "only a presenter counts");
     reader.press(KeyCode::Char('P'));
     // The first is counted wrong, and again.
     for key in "#4\n18\n0\n".chars().chain("#12\n17\n3\n".chars()) {
@@ -265,7 +265,7 @@ struct SceneText {
 /// The rows of a lesson's text, without its current state.
 fn text_rows(lesson: &LessonView) -> Vec<String> {
     let lesson = LessonView { state: LessonState::Waiting, ..lesson.clone() };
-    let rows = LessonText::new(&lesson, &Theme::new(ThemeName::Dark), 78).rows;
+    let rows = RenderedLesson::new(&lesson, &Theme::new(ThemeName::Dark), 78).rows;
     let texts = rows.iter().map(|row| row.iter().map(|(text, _)| &**text).collect::<String>().trim().to_owned());
     texts.filter(|text| !text.is_empty()).collect()
 }
@@ -297,9 +297,11 @@ fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
         for (scene, SceneText { written, visible }) in definition.scenes.iter().zip(scenes) {
             // Includes texts that were replaced at once.
             let paragraphs = scene.parts.iter().filter_map(|part| match part {
-                ScenePart::Text(paragraph) => {
-                    Some(LessonPage { part: ShownPart::Text(paragraph.clone()), chosen: None, is_revealed: false })
-                }
+                LessonPart::Text(paragraph) => Some(LessonPage {
+                    part: ShownLessonPart::Text(paragraph.clone()),
+                    chosen: None,
+                    is_revealed: false,
+                }),
                 _ => None,
             });
             let lesson = reader.model.view.lesson.clone().expect("a lesson");

@@ -2,7 +2,7 @@
 
 use super::theme;
 use super::topics::SimulatedConsole;
-use kafkarium_command::ProduceDraft;
+use kafkarium_command::ProduceFormInput;
 use kafkarium_observer::view::TailStart;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -23,13 +23,13 @@ fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
             id % 3 + 1,
             if id % 2 == 0 { "paid" } else { "open" }
         );
-        world.produce(&ProduceDraft {
+        world.produce(&ProduceFormInput {
             topic: "customers".into(),
             key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id)),
             value: (id != 5).then_some(value),
             headers: vec![("source".into(), "web".into())],
             count: 1,
-            ..ProduceDraft::default()
+            ..ProduceFormInput::default()
         });
     }
     world.advance(1_000);
@@ -50,8 +50,8 @@ fn open_records(mut world: SimulatedConsole) -> SimulatedConsole {
 }
 
 fn listed_offsets(world: &SimulatedConsole) -> Vec<(i32, i64)> {
-    let messages = world.model.messages.as_ref().expect("the screen is open");
-    messages.in_list_order().map(|(_, record)| (record.partition, record.offset)).collect()
+    let messages = world.model.records.as_ref().expect("the screen is open");
+    messages.iter_in_list_order().map(|(_, record)| (record.partition, record.offset)).collect()
 }
 
 macro_rules! assert_screen {
@@ -132,13 +132,13 @@ fn records_are_read_by_condition_offset_time_and_partition() {
         }
         world.type_line(condition);
         assert_eq!(listed_offsets(&world).len(), count, "{condition}\n{}", world.text());
-        let messages = world.model.messages.as_ref().expect("it is open");
+        let messages = world.model.records.as_ref().expect("it is open");
         assert_eq!((messages.read, messages.matched), (12, count as u64), "{condition}");
     }
     // An invalid condition is not sent, and can be corrected.
     world.keys("/");
     world.type_line(" nonsense = 1");
-    assert!(world.model.messages.as_ref().is_some_and(|messages| messages.prompt.is_some()), "{}", world.text());
+    assert!(world.model.records.as_ref().is_some_and(|messages| messages.prompt.is_some()), "{}", world.text());
     world.press(KeyCode::Esc);
     world.keys("/");
     for _ in 0..80 {
@@ -163,7 +163,7 @@ fn records_are_read_by_condition_offset_time_and_partition() {
     assert_eq!(listed_offsets(&world).len(), 0, "all were a second ago");
     world.keys("f");
     assert_eq!(listed_offsets(&world), all);
-    assert!(world.model.messages.as_ref().is_some_and(|messages| matches!(messages.request.from, TailStart::Last(_))));
+    assert!(world.model.records.as_ref().is_some_and(|messages| matches!(messages.request.from, TailStart::Last(_))));
 }
 
 #[test]
@@ -181,9 +181,8 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     world.press(KeyCode::Esc);
     world.advance(500);
     assert_eq!(listed_offsets(&world).len(), before + 1);
-    let newest = |world: &SimulatedConsole| {
-        world.model.messages.as_ref().and_then(|messages| messages.current_record().cloned())
-    };
+    let newest =
+        |world: &SimulatedConsole| world.model.records.as_ref().and_then(|messages| messages.current_record().cloned());
     let sent = newest(&world).expect("it came");
     assert_eq!((sent.key.as_deref(), sent.value.as_deref()), (Some("eu-9"), Some("{\"total\":1}")));
     world.keys("r");
@@ -208,7 +207,7 @@ fn rewinding_drops_records_that_were_written_later() {
     world.refresh();
     assert_eq!(listed_offsets(&world).len(), 12);
     world.press(KeyCode::Esc);
-    assert!(world.model.messages.is_none() && world.text().contains("REPLICAS"), "{}", world.text());
+    assert!(world.model.records.is_none() && world.text().contains("REPLICAS"), "{}", world.text());
 }
 
 #[test]
@@ -228,10 +227,10 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let mut world = records_console(dark(), 120, 36);
     let value = format!("a long text {}", "and so on ".repeat(30_000));
     let (topic, key) = ("customers".to_owned(), Some("long".to_owned()));
-    world.produce(&ProduceDraft { topic, key, value: Some(value), count: 1, ..ProduceDraft::default() });
+    world.produce(&ProduceFormInput { topic, key, value: Some(value), count: 1, ..ProduceFormInput::default() });
     world.advance(500);
-    let lines = |world: &SimulatedConsole| world.model.messages.as_ref().expect("it is open").formatted.lines.clone();
-    let begin = |world: &SimulatedConsole| world.model.messages.as_ref().expect("it is open").formatted.lines.as_ptr();
+    let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.clone();
+    let begin = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.as_ptr();
     assert!(lines(&world).len() > 2_000 && world.text().contains("a long text and so on"), "{}", world.text());
     let before = begin(&world);
     world.advance(500);
@@ -251,10 +250,10 @@ fn records_and_selection_stay_when_the_user_returns_to_the_screen() {
     world.keys("5");
     assert!(world.text().contains("customers-"), "it is open still\n{}", world.text());
     world.keys("jj");
-    let selected = world.model.messages.as_ref().and_then(|messages| messages.list.selected);
+    let selected = world.model.records.as_ref().and_then(|messages| messages.list.selected);
     world.advance(500);
     assert!(selected.is_some());
-    assert_eq!(world.model.messages.as_ref().and_then(|messages| messages.list.selected), selected);
+    assert_eq!(world.model.records.as_ref().and_then(|messages| messages.list.selected), selected);
 }
 
 #[test]
@@ -265,13 +264,13 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
     assert!(world.model.overlays.is_empty());
     let headers =
         [("source", "web"), ("kafka_dlt-original-topic", "orders"), ("kafka_dlt-original-partition", "\0\0\0\u{2}")];
-    world.produce(&ProduceDraft {
+    world.produce(&ProduceFormInput {
         topic: "customers".into(),
         key: Some("eu-1".into()),
         value: Some("not yet".into()),
         headers: headers.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec(),
         count: 1,
-        ..ProduceDraft::default()
+        ..ProduceFormInput::default()
     });
     world.advance(1_000);
     world.keys("b");

@@ -27,12 +27,12 @@ mod wire;
 use fake::{FakeCluster, Scenario};
 use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{BackendResult, execute_on_backend};
-use kafkarium_tui::headline::sentence::HeadlineLevel;
+use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::overlays::Overlay;
+use kafkarium_tui::overlays::Dialog;
 use kafkarium_tui::overlays::toast::Toast;
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
@@ -79,12 +79,12 @@ impl FakeConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.cluster, cmd) {
-                    BackendResult::Handled(response) => queue.extend(response),
-                    BackendResult::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    CmdDispatch::Handled(response) => queue.extend(response),
+                    CmdDispatch::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
-        for reply in self.cluster.replies() {
+        for reply in self.cluster.take_replies() {
             self.send(Msg::Reply(reply));
         }
     }
@@ -250,8 +250,8 @@ fn dialogs() {
 #[test]
 fn a_port_that_is_taken() {
     use kafkarium_tui::pen::Pen;
-    use kafkarium_tui::screens::error_pages::{PortInUse, draw_port_in_use};
-    let page = PortInUse {
+    use kafkarium_tui::screens::error_pages::{PortInUsePage, draw_port_in_use};
+    let page = PortInUsePage {
         port: 9092,
         holder: Some("java (pid 4121), probably another Kafka".into()),
         free: Some((19092, 19094)),
@@ -512,7 +512,7 @@ fn a_message_leads_to_its_partition_from_every_screen() {
         console.keys(screen);
         let partition = PartitionName::new("payments", 2);
         console.model.toasts.push(Toast {
-            level: HeadlineLevel::Notice,
+            level: HeadlineSeverity::Notice,
             title: "payments-2 has no leader".into(),
             body: String::new(),
             partition: Some(partition.clone()),
@@ -571,7 +571,7 @@ fn output_of_a_command_gets_a_page() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 120, 36);
     console.keys(":topic list");
     console.press(KeyCode::Enter);
-    assert!(matches!(console.model.overlays.last(), Some(Overlay::Output(_))), "{}", console.text());
+    assert!(matches!(console.model.overlays.last(), Some(Dialog::Output(_))), "{}", console.text());
     console.press(KeyCode::Esc);
     assert!(console.model.overlays.is_empty());
 }
@@ -610,7 +610,7 @@ fn a_record_is_produced_by_hand() {
         ("orders", Some("eu-1"), Some("hello: world?"))
     );
     assert!(console.text().contains("Sent 1 record to orders-3"));
-    assert!(matches!(console.model.overlays.last(), Some(Overlay::Form(_))), "the form stays for the next record");
+    assert!(matches!(console.model.overlays.last(), Some(Dialog::Form(_))), "the form stays for the next record");
 }
 
 #[test]
@@ -629,7 +629,7 @@ fn the_mouse_selects_opens_and_scrolls() {
     console.send(mouse(MouseEventKind::ScrollDown, 5, row));
     assert_eq!(console.model.cluster.list.selected.as_ref().map(ToString::to_string).as_deref(), Some("inventory-1"));
     console.send(mouse(press, 100, 2));
-    assert!(matches!(console.model.overlays.last(), Some(Overlay::Explain(..))), "the headline tells why");
+    assert!(matches!(console.model.overlays.last(), Some(Dialog::Explain(..))), "the headline tells why");
 }
 
 #[test]
@@ -647,7 +647,7 @@ fn an_event_is_explained_only_while_it_is_selected() {
     let explained = |console: &mut FakeConsole| {
         console.keys("w");
         match console.model.overlays.pop() {
-            Some(Overlay::Explain(ExplainSubject::Partition(partition), _)) => partition.to_string(),
+            Some(Dialog::Explain(ExplainSubject::Partition(partition), _)) => partition.to_string(),
             other => panic!("{other:?}"),
         }
     };

@@ -176,7 +176,7 @@ fn the_mouse_seeks_on_every_screen() {
     for screen in ['1', '2', '4', '5', '6', '7'] {
         let mut console = console(160, 45);
         console.keys(&screen.to_string());
-        let row = console.model.frame().expect("there is room").timeline.bottom() - 1;
+        let row = console.model.layout().expect("there is room").timeline.bottom() - 1;
         console.send(mouse(MouseEventKind::Down(MouseButton::Left), 140, row));
         console.refresh();
         let clicked = behind_ms(&console).expect("the past");
@@ -231,19 +231,19 @@ fn no_records_are_requested_in_the_past() {
     for key in ["/", "o", "t", "f"] {
         let mut console = open();
         console.keys(&format!("[{key}"));
-        let messages = console.model.messages.as_ref().expect("it is open");
+        let messages = console.model.records.as_ref().expect("it is open");
         assert!(messages.prompt.is_none() && console.terminal_cmds.is_empty(), "{key}");
         assert!(console.text().contains("Records are read in the present only."), "{key}: {}", console.text());
     }
     let mut console = open();
     console.keys("/apple");
-    let row = console.model.frame().expect("there is room").timeline.bottom() - 1;
+    let row = console.model.layout().expect("there is room").timeline.bottom() - 1;
     let press = MouseEventKind::Down(MouseButton::Left);
     console.send(Msg::Mouse(MouseEvent { kind: press, column: 60, row, modifiers: KeyModifiers::NONE }));
     console.refresh();
     assert!(behind_ms(&console).is_some());
     console.press(KeyCode::Enter);
-    let messages = console.model.messages.as_ref().expect("it is open");
+    let messages = console.model.records.as_ref().expect("it is open");
     assert!(
         messages.prompt.is_some() && !messages.is_filtered() && console.terminal_cmds.is_empty(),
         "{}",
@@ -255,7 +255,7 @@ fn no_records_are_requested_in_the_past() {
 fn presenter_mode_shows_each_key_for_three_seconds() {
     let mut console = console(120, 36);
     console.keys("l");
-    assert!(console.model.echo.is_none());
+    assert!(console.model.pressed_key.is_none());
     console.send(Msg::Tick(1_000));
     console.keys("P[");
     let last_row = |console: &FakeConsole| console.text().lines().last().unwrap_or_default().to_owned();
@@ -264,5 +264,5 @@ fn presenter_mode_shows_each_key_for_three_seconds() {
     assert!(last_row(&console).contains("the past: changes are off"), "{}", last_row(&console));
     console.keys("P");
     console.press(KeyCode::End);
-    assert!(last_row(&console).contains("kill −9") && console.model.echo.is_none(), "{}", last_row(&console));
+    assert!(last_row(&console).contains("kill −9") && console.model.pressed_key.is_none(), "{}", last_row(&console));
 }

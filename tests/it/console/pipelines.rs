@@ -3,7 +3,7 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
+use kafkarium_observer::pipelines::record_pairs::{InputOutputPair, InputOutputSample, SampledRecord};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
@@ -40,7 +40,7 @@ fn the_graph_without_colours() {
 /// The name of what is selected.
 fn selected_name(console: &FakeConsole) -> String {
     let pipelines = console.model.view.pipelines.as_deref().expect("they were asked for");
-    console.model.pipelines.selected(pipelines).expect("something is").name().to_string()
+    console.model.pipelines.selected_node(pipelines).expect("something is").name().to_string()
 }
 
 #[test]
@@ -74,12 +74,12 @@ fn tap_reply() -> Reply {
         let total = 170 + offset % 7 * 31;
         let after =
             format!(r#"{{"total":{total},"country":"{}","tier":{}}}"#, ["NL", "DE"][offset as usize % 2], offset % 3);
-        RecordPair {
+        InputOutputPair {
             before: Some(record("orders", offset, format!(r#"{{"total":{total}}}"#))),
             after: (offset != 897).then(|| record("big-orders", offset / 2, after)),
         }
     };
-    let tap = RecordSample {
+    let tap = InputOutputSample {
         application: "enrich".to_owned(),
         reads: vec!["orders".to_owned()],
         writes: vec!["big-orders".to_owned()],

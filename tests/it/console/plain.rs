@@ -4,7 +4,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{ConsoleBackend, ViewRequest};
-use kafkarium_tui::plain::ChangeReporter;
+use kafkarium_tui::plain::PlainTextReporter;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// A cluster in plain mode.
 struct PlainSession {
     stage: InteractiveSim,
-    narrator: ChangeReporter,
+    narrator: PlainTextReporter,
     now_ms: u64,
     lines: Vec<String>,
 }
@@ -21,7 +21,7 @@ struct PlainSession {
 impl PlainSession {
     fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
         self.lines.push(format!("> {line}"));
     }
 
@@ -32,7 +32,7 @@ impl PlainSession {
             while self.stage.advance(Duration::ZERO) {}
             self.now_ms += 250;
             let view = self.stage.view(&ViewRequest::default());
-            self.lines.extend(self.narrator.changes(&view, self.now_ms));
+            self.lines.extend(self.narrator.change_lines(&view, self.now_ms));
         }
     }
 }
@@ -40,9 +40,9 @@ impl PlainSession {
 #[test]
 fn a_failover_in_lines() {
     let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
-    let mut session = PlainSession { stage, narrator: ChangeReporter::default(), now_ms: 0, lines: Vec::new() };
+    let mut session = PlainSession { stage, narrator: PlainTextReporter::default(), now_ms: 0, lines: Vec::new() };
     let view = session.stage.view(&ViewRequest::default());
-    session.lines = session.narrator.summary(&view);
+    session.lines = session.narrator.summary_lines(&view);
     session.execute("topic create orders --partitions 3 --replicas 3");
     session.execute("produce orders --rate 50/s");
     session.advance(4_000);

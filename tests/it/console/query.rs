@@ -1,7 +1,7 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
 use super::{FakeConsole, screenshot, style_grid, theme};
-use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
+use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
@@ -31,7 +31,7 @@ fn console_with_result(columns: u16, rows: u16, result: SqlResult) -> FakeConsol
         console.cluster.sql_query.as_deref(),
         Some("select value->>'city' city, count(*) from orders group by 1")
     );
-    console.send(Msg::Sql(SqlState { result: Some(Arc::new(result)), result_count: 1, percent: None }));
+    console.send(Msg::Sql(SqlQueryState { result: Some(Arc::new(result)), result_count: 1, percent: None }));
     console
 }
 

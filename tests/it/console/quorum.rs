@@ -5,7 +5,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{
-    BrokerId, ClusterView, ConsoleBackend, ExplainSubject, QuorumReach, QuorumState, ViewRequest, VoteState,
+    BrokerId, ClusterView, ConsoleBackend, ExplainSubject, QuorumReachability, QuorumState, ViewRequest, VoteState,
 };
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -35,7 +35,7 @@ impl QuorumFixture {
 
     fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
     }
 
     fn advance(&mut self, milliseconds: u64) {
@@ -241,7 +241,7 @@ fn the_tail_of_a_deposed_controller_is_to_be_cut_and_is_no_record() {
     let old = quorum.replicas.iter().find(|one| one.broker.to_string() == leader).expect("it is a voter");
     let cut_at = old.cut_at.expect("its log parts from the new leader's");
     assert!(old.high_watermark <= cut_at, "nothing that is committed is cut: {old:?}");
-    assert_eq!(old.reach, QuorumReach::Minority);
+    assert_eq!(old.reach, QuorumReachability::Minority);
     let offsets: Vec<i64> = quorum.records.iter().map(|line| line.offset).collect();
     assert!(offsets.is_sorted_by(|newer, older| newer > older), "each offset once: {offsets:?}");
     let text = fixture.text(160, 45, "");
@@ -276,7 +276,7 @@ fn rejected_votes_are_shown_with_their_reason() {
     let quorum = view.quorum.as_ref().expect("it was asked for");
     let refused: Vec<&str> = quorum.votes.iter().filter_map(|note| note.rejection.as_deref()).collect();
     assert!(refused.contains(&"it chose itself"), "{refused:?}");
-    assert!(quorum.ballots.iter().all(|ballot| ballot.granted() == 1 && !ballot.is_won));
+    assert!(quorum.ballots.iter().all(|ballot| ballot.granted_count() == 1 && !ballot.is_won));
     let why = fixture.stage.view(&ViewRequest { explain: Some(ExplainSubject::Quorum), ..ViewRequest::default() });
     let why = why.explanation.as_ref().expect("there is something to ask");
     assert!(why.question.starts_with("Why did no candidate win epoch"), "{why:?}");
@@ -295,7 +295,7 @@ fn the_past_has_the_quorum_of_the_past() {
     fixture.execute("rewind 5s");
     let before = fixture.view().quorum.clone().expect("it was asked for");
     assert_eq!((before.terms.len(), before.terms[0].until_ms), (1, None), "{:?}", before.terms);
-    assert!(before.replicas.iter().all(|one| one.reach == QuorumReach::Majority), "{:?}", before.replicas);
+    assert!(before.replicas.iter().all(|one| one.reach == QuorumReachability::Majority), "{:?}", before.replicas);
     assert!(fixture.text(120, 36, "").contains("REWOUND"));
 }
 
@@ -363,7 +363,7 @@ fn an_observer_needs_to_reach_the_controller_alone() {
         let observer = quorum.replicas.iter().find(|replica| replica.broker == BrokerId(4)).expect("broker 4");
         (observer.state, observer.reach)
     };
-    assert_eq!(reach_of_4(&mut fixture), (QuorumState::Observer, QuorumReach::Majority));
+    assert_eq!(reach_of_4(&mut fixture), (QuorumState::Observer, QuorumReachability::Majority));
     fixture.execute(&format!("link cut 4 {leader}"));
-    assert_eq!(reach_of_4(&mut fixture).1, QuorumReach::Minority);
+    assert_eq!(reach_of_4(&mut fixture).1, QuorumReachability::Minority);
 }

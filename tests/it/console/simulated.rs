@@ -6,11 +6,11 @@ use super::topics::SimulatedConsole;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRole, TruncationStage};
+use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRoleView, TruncationStage};
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
-use kafkarium_tui::msg::{Cmd, CommandForecast, Msg};
+use kafkarium_tui::msg::{Cmd, CommandPreview, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
@@ -44,7 +44,7 @@ impl SimConsoles {
 
     pub fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
     }
 
     /// Real time passes in small pieces, and pictures are drawn as they are for a user.
@@ -222,7 +222,7 @@ fn a_group_that_does_not_exist_yet_is_not_completed_to_another_one() {
 fn a_cut_link_is_reported_as_the_cause() {
     let mut sim = SimConsoles::new(7);
     let brokers = sim.consoles[0].view.brokers.clone();
-    let controller = brokers.iter().find(|card| card.quorum == QuorumRole::Controller).expect("a controller").id;
+    let controller = brokers.iter().find(|card| card.quorum == QuorumRoleView::Controller).expect("a controller").id;
     let other = brokers.iter().find(|card| card.id != controller).expect("another").id;
     sim.execute(&format!("link cut {controller} {other}"));
     sim.advance(2_500);
@@ -272,7 +272,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     sim.execute(&line);
     assert!(sim.at_ms() < now_ms, "the clock goes back");
     assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
-    let forecast = CommandForecast { line: "kill 1".into(), consequence: None, undo: None, preview: None };
+    let forecast = CommandPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
     update(&mut sim.consoles[1], Msg::Forecast(forecast));
     assert!(sim.screens().contains("begins another line of history"), "{}", sim.screens());
 }
@@ -282,7 +282,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
 fn a_world_follows_the_mouse_that_was_pressed_on_the_timeline_and_no_other() {
     let mut sim = SimConsoles::new(7);
     sim.advance(6_000);
-    let row = sim.consoles[1].frame().expect("there is room").timeline.bottom() - 1;
+    let row = sim.consoles[1].layout().expect("there is room").timeline.bottom() - 1;
     let mouse = |sim: &mut SimConsoles, kind: fn(MouseButton) -> MouseEventKind, (column, row)| {
         let event = MouseEvent { kind: kind(MouseButton::Left), column, row, modifiers: KeyModifiers::NONE };
         let cmds = update(&mut sim.consoles[1], Msg::Mouse(event));

@@ -183,7 +183,7 @@ fn run_child_console(what: &str) {
     if what == "panic" {
         let outcome = std::panic::catch_unwind(|| {
             // The screen is taken over and drawn; then an assertion of the console fails.
-            kafkarium_tui::terminal::enter(true).expect("a terminal");
+            kafkarium_tui::terminal::enter_raw_mode(true).expect("a terminal");
             panic!("the console failed");
         });
         println!("LEFT: panicked {}", outcome.is_err());
@@ -191,10 +191,10 @@ fn run_child_console(what: &str) {
     }
     if what == "ask" {
         // The cursor is in the last row, as it is after a shell's prompt.
-        kafkarium_tui::terminal::enter(false).expect("a terminal");
+        kafkarium_tui::terminal::enter_raw_mode(false).expect("a terminal");
         print!("\x1b[36;1H");
         let probe = kafkarium_tui::terminal::probe();
-        print!("\x1b[3;1HIt said {:?}", probe.echo_ms.is_some());
+        print!("\x1b[3;1HIt said {:?}", probe.latency_ms.is_some());
         std::io::stdout().flush().expect("a terminal");
         let _ = std::io::stdin().read(&mut [0]);
         kafkarium_tui::terminal::restore();

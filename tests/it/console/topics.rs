@@ -5,11 +5,11 @@ use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_command::{CommandOutcome, ProduceDraft, parse_line};
+use kafkarium_command::{CommandOutcome, ProduceFormInput, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{BackendResult, execute_on_backend};
-use kafkarium_tui::headline::sentence::HeadlineLevel;
+use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -59,13 +59,13 @@ impl SimulatedConsole {
 
     pub fn execute(&mut self, line: &str) {
         let reply = self.stage.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
     }
 
     /// Sends a record by hand, as a form does.
-    pub fn produce(&mut self, draft: &ProduceDraft) {
+    pub fn produce(&mut self, draft: &ProduceFormInput) {
         self.stage.produce(draft);
-        let replies = self.stage.replies();
+        let replies = self.stage.take_replies();
         assert!(replies.iter().all(|reply| matches!(reply.outcome, CommandOutcome::Done { .. })), "{replies:?}");
     }
 
@@ -94,14 +94,14 @@ impl SimulatedConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.stage, cmd) {
-                    BackendResult::Handled(response) => queue.extend(response),
-                    BackendResult::Unhandled(Cmd::Read(request)) => self.tail = Some(self.stage.open_reader(&request)),
-                    BackendResult::Unhandled(Cmd::CloseTail) => self.tail = None,
-                    BackendResult::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    CmdDispatch::Handled(response) => queue.extend(response),
+                    CmdDispatch::Unhandled(Cmd::Read(request)) => self.tail = Some(self.stage.open_reader(&request)),
+                    CmdDispatch::Unhandled(Cmd::CloseTail) => self.tail = None,
+                    CmdDispatch::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
-        for reply in self.stage.replies() {
+        for reply in self.stage.take_replies() {
             self.send(Msg::Reply(reply));
         }
     }
@@ -245,7 +245,11 @@ fn a_setting_whose_field_is_emptied_is_the_clusters_again() {
         world.keys("D");
         world.advance(1_000);
         assert!(world.model.overlays.is_empty(), "{}", world.text());
-        assert!(world.model.toasts.iter().all(|toast| toast.level == HeadlineLevel::Good), "{:?}", world.model.toasts);
+        assert!(
+            world.model.toasts.iter().all(|toast| toast.level == HeadlineSeverity::Good),
+            "{:?}",
+            world.model.toasts
+        );
         assert_eq!(own(&world), Some((name.to_owned(), after)));
         world.press(KeyCode::Esc);
         world.press(KeyCode::Esc);
@@ -312,7 +316,7 @@ fn keys_act_on_what_they_selected() {
         world
     };
     let world = typed("jb");
-    assert_eq!(world.model.messages.as_ref().map(|messages| &*messages.topic), Some("clicks"));
+    assert_eq!(world.model.records.as_ref().map(|messages| &*messages.topic), Some("clicks"));
     assert!(typed("jjD").text().contains("Delete topic customers?"));
     let text = typed("jje").text();
     assert!(text.contains("Alter customers"), "{text}");

@@ -22,8 +22,8 @@ fn pick_fault(random: &mut Prng, left: &mut Vec<usize>) -> (String, Option<Strin
     if left.is_empty() {
         left.extend(0..FAULT_KINDS);
     }
-    let kind = left.swap_remove(usize::try_from(random.below(left.len() as u64)).expect("small"));
-    let broker = 1 + random.below(3);
+    let kind = left.swap_remove(usize::try_from(random.next_below(left.len() as u64)).expect("small"));
+    let broker = 1 + random.next_below(3);
     let (next, after) = (broker % 3 + 1, (broker + 1) % 3 + 1);
     let (fault, end) = match kind {
         0 => (format!("kill {broker}"), Some(format!("start {broker}"))),
@@ -78,7 +78,7 @@ fn nothing_acknowledged_is_lost_while_brokers_and_links_fail() {
             load.await_progress(&server, &format!("seed {seed}, after the end of `{fault}`"));
         }
         // Otherwise the next one comes while followers still catch up after this one.
-        if random.below(2) == 0 {
+        if random.next_below(2) == 0 {
             server.ctl("wait under-replicated = 0 --within 60s");
         }
     }

@@ -9,8 +9,8 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_cluster::data_dir::{DataDir, DataDirError};
-use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, ListenerOptions};
+use kafkarium_cluster::live::{ClusterEventSource, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ListenerOptions};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::Request;
@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Opens a data folder when the threads of the last cluster have released it. `what` names the crash point.
 fn open_data_dir(folder: &Path, what: &str) -> DataDir {
-    eventually("the folder's lock", || match DataDir::open(&DataLocation::Folder(folder.to_owned())) {
+    eventually("the folder's lock", || match DataDir::open(&DataDirLocation::Folder(folder.to_owned())) {
         Err(DataDirError::InUse { .. }) => None,
         opened => Some(opened.unwrap_or_else(|error| panic!("{what}: {error}"))),
     })
@@ -27,7 +27,7 @@ fn open_data_dir(folder: &Path, what: &str) -> DataDir {
 
 /// Starts a cluster, and waits until it is ready.
 pub fn start(folder: &Path, options: &ClusterOptions, what: &str) -> LiveCluster {
-    let data_location = DataLocation::Folder(folder.to_owned());
+    let data_location = DataDirLocation::Folder(folder.to_owned());
     let data = open_data_dir(folder, what);
     let cluster = LiveCluster::start(ClusterOptions { first_port: 0, data_location, ..options.clone() }, data);
     let cluster = cluster.unwrap_or_else(|error| panic!("{what}: {error}"));
@@ -40,7 +40,7 @@ fn has_event(cluster: &LiveCluster, is_wanted: impl Fn(&EventKind) -> bool) -> b
         .events_after(0)
         .0
         .iter()
-        .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_wanted(kind)))
+        .any(|event| matches!(&event.kind, ClusterEventSource::Broker(kind) if is_wanted(kind)))
 }
 
 /// Whether a broker has reported damage since the start.

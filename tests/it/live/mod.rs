@@ -7,13 +7,13 @@ mod large;
 
 use crate::support::TIMEOUT;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{ClusterEventKind, ExitReason, HostEvent, LiveBackend, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::live::{BrokerExitReason, ClusterEventSource, HostEvent, LiveBackend, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{CommandOutcome, Reply, parse_line};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::view::{
-    BrokerState, ConsoleBackend, ViewRequest, WireEnd, WireMessage, WireRequest, WireState,
+    BrokerState, ConsoleBackend, MessageDelivery, MessageEndpoint, MessageRow, MessagesViewRequest, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use rdkafka::ClientConfig;
@@ -32,7 +32,7 @@ fn start(folder: &Path, durability: Durability) -> LiveCluster {
 }
 
 fn start_with(folder: &Path, durability: Durability, settings: &[&str]) -> LiveCluster {
-    let data_location = DataLocation::Folder(folder.to_owned());
+    let data_location = DataDirLocation::Folder(folder.to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let settings = settings.iter().map(|setting| setting.parse().expect("KEY=VALUE")).collect();
     let options = ClusterOptions { first_port: 0, durability, data_location, settings, ..ClusterOptions::default() };
@@ -62,7 +62,7 @@ fn execute_err(cluster: &LiveCluster, line: &str) -> String {
 #[test]
 fn brokers_with_several_log_directories_keep_them() {
     let folder = tempfile::tempdir().expect("a folder");
-    let place = DataLocation::Folder(folder.path().to_owned());
+    let place = DataDirLocation::Folder(folder.path().to_owned());
     let open = |log_dirs| {
         let data = DataDir::open(&place).expect("a data folder");
         let options =
@@ -185,7 +185,7 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     let events = cluster.events_after(0).0;
     let clean = events
         .iter()
-        .filter(|event| matches!(event.kind, ClusterEventKind::Broker(EventKind::Started { was_clean: true })));
+        .filter(|event| matches!(event.kind, ClusterEventSource::Broker(EventKind::Started { was_clean: true })));
     assert_eq!(clean.count(), 3, "every store was closed cleanly");
 }
 
@@ -278,7 +278,7 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
         execute_ok(&cluster, &format!("restart {id}"));
         execute_ok(&cluster, "wait under-replicated = 0 --within 60s");
     }
-    let leads = |id: &i32| execute(&cluster, &format!("expect leader bad-0 = {id}")).is_done();
+    let leads = |id: &i32| execute(&cluster, &format!("expect leader bad-0 = {id}")).is_success();
     let leader = (1..=3).find(leads).expect("a leader");
     execute_ok(&cluster, &format!("disk corrupt {leader} --partition bad-0 --offset 3"));
     let read = consume(&cluster, "bad", 1, 5);
@@ -287,7 +287,7 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
         let events = cluster.events_after(0).0.into_iter();
         events
             .filter(|event| {
-                matches!(&event.kind, ClusterEventKind::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
+                matches!(&event.kind, ClusterEventSource::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
             })
             .count()
     };
@@ -452,7 +452,10 @@ fn a_full_disk_takes_its_broker_down_and_no_other() {
     let crashed = cluster.events_after(0).0.into_iter().any(|event| {
         matches!(
             event.kind,
-            ClusterEventKind::Host(HostEvent::BrokerEnded { broker: BrokerId(2), how: ExitReason::Crashed { .. } })
+            ClusterEventSource::Host(HostEvent::BrokerEnded {
+                broker: BrokerId(2),
+                reason: BrokerExitReason::Crashed { .. }
+            })
         )
     });
     assert!(crashed, "and it says so");
@@ -479,7 +482,7 @@ fn a_failing_disk_takes_its_broker_down_until_it_is_healed() {
 #[test]
 fn a_memory_limit_lets_the_oldest_records_go_and_the_newest_in() {
     let folder = tempfile::tempdir().expect("a folder");
-    let data_location = DataLocation::Folder(folder.path().to_owned());
+    let data_location = DataDirLocation::Folder(folder.path().to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let memory_limit = Some(ByteSize(6 << 20));
     let durability = Durability::Memory;
@@ -531,8 +534,9 @@ fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     execute_ok(&cluster, "produce orders --count 120 --size 900KiB");
     execute_ok(&cluster, "heal");
     assert_eq!(execute_ok(&cluster, "wait under-replicated = 0 --within 60s"), "under-replicated is 0.");
-    let shrunk =
-        |kind: &ClusterEventKind| matches!(kind, ClusterEventKind::Broker(EventKind::IsrChanged { shrunk: true, .. }));
+    let shrunk = |kind: &ClusterEventSource| {
+        matches!(kind, ClusterEventSource::Broker(EventKind::IsrChanged { shrunk: true, .. }))
+    };
     assert!(!cluster.events_after(0).0.iter().any(|event| shrunk(&event.kind)), "no follower fell behind");
 }
 
@@ -552,7 +556,7 @@ fn a_replaced_disk_fills_again() {
     // Each in its turn, once the quorum has taken the last one in.
     for id in [1, 2, 3] {
         let until = Instant::now() + TIMEOUT;
-        while !execute(&cluster, &format!("wipe {id}")).is_done() {
+        while !execute(&cluster, &format!("wipe {id}")).is_success() {
             assert!(Instant::now() < until, "the one before it votes no more");
             std::thread::park_timeout(Duration::from_millis(5));
         }
@@ -600,7 +604,7 @@ fn a_link_to_clients_has_its_faults() {
         assert_eq!(read_correlation_id(first, SILENCE), None, "{line}");
         send_api_versions(second, number);
         assert_eq!(read_correlation_id(second, TIMEOUT), Some(number), "the others are served");
-        assert!(execute(&cluster, "expect faults = 1").is_done(), "{line}");
+        assert!(execute(&cluster, "expect faults = 1").is_success(), "{line}");
         execute_ok(&cluster, if number == 4 { "link release clients to 1" } else { "undo" });
         assert_eq!(read_correlation_id(first, TIMEOUT), Some(number), "{line}");
     }
@@ -695,14 +699,14 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     start(folder.path(), Durability::Process).shut_down();
     let database = folder.path().join("broker-2/store.redb");
     std::fs::remove_file(&database).and_then(|()| std::fs::create_dir(&database)).expect("a folder in its place");
-    let data_location = DataLocation::Folder(folder.path().to_owned());
+    let data_location = DataDirLocation::Folder(folder.path().to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let options = ClusterOptions { first_port: 0, data_location, ..ClusterOptions::default() };
     let cluster = LiveCluster::start(options, data).expect("starts");
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
-    let ended = |kind: &ClusterEventKind| {
-        matches!(kind, ClusterEventKind::Host(HostEvent::BrokerEnded { broker: BrokerId(2), .. }))
+    let ended = |kind: &ClusterEventSource| {
+        matches!(kind, ClusterEventSource::Host(HostEvent::BrokerEnded { broker: BrokerId(2), .. }))
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
@@ -781,7 +785,7 @@ fn hostile_frames_cost_their_own_connection() {
     assert_eq!(head[4..], [0, 0, 0, 9, 0, 35], "UNSUPPORTED_VERSION");
     let events = cluster.events_after(0).0;
     let refused =
-        events.iter().filter(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::ClientRefused { .. })));
+        events.iter().filter(|event| matches!(event.kind, ClusterEventSource::Host(HostEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }

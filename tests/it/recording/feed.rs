@@ -5,8 +5,8 @@ use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumRole, QuorumSnapshot, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::observation::{ClockReading, Observer, ObserverConfig};
-use kafkarium_observer::view::{BrokerState, Capabilities, ClockMode};
+use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
+use kafkarium_observer::view::{BrokerState, ClockMode, HostCapabilities};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ impl SnapshotFeed {
         let setup = ObserverConfig {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
-            can: Capabilities { recall: true, ..Capabilities::default() },
+            can: HostCapabilities { recall: true, ..HostCapabilities::default() },
             quit_loses: None,
             utc_offset_s: 0,
             cluster: ClusterConfig::preset(Timing::Lab, "test", brokers.len()),
@@ -64,7 +64,7 @@ impl SnapshotFeed {
 
     fn set_observer_time(&mut self) {
         let (at_ms, wall_ms) = (self.now_ms, i64::try_from(self.now_ms).expect("a few hours"));
-        self.observer.set_time(ClockReading { at_ms, wall_ms, clock: ClockMode::default() });
+        self.observer.set_time(ClusterTime { at_ms, wall_ms, clock: ClockMode::default() });
     }
 
     /// Advances the time, with reports from all.
@@ -72,7 +72,7 @@ impl SnapshotFeed {
         self.now_ms += ms;
         self.set_observer_time();
         for id in self.brokers.clone() {
-            let scope = self.observer.next_scope(id).partitions;
+            let scope = self.observer.next_snapshot_scope(id).partitions;
             let snapshot = self.snapshot(id, scope.map(|partitions| partitions.into_iter().collect()));
             self.observer.apply_snapshot(&snapshot);
         }

@@ -5,12 +5,12 @@ mod feed;
 use crate::wire::held_bytes;
 use feed::SnapshotFeed;
 use kafkarium_observer::observation::recorder::{
-    FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, Recorder,
+    FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, StateRecorder,
 };
 use kafkarium_observer::view::ViewRequest;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
-fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, Recorder, SnapshotFeed) {
+fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, StateRecorder, SnapshotFeed) {
     let seconds = 30;
     let advance = |feed: &mut SnapshotFeed| feed.advance(FRAME_INTERVAL_MS);
     let before = held_bytes();
@@ -19,13 +19,13 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, Recorder,
     let of_observer = held_bytes() - before;
     drop(alone);
     let before = held_bytes();
-    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), Recorder::new(LIMITS));
+    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), StateRecorder::new(LIMITS));
     for _ in 0..seconds * 4 {
         advance(&mut feed);
         recorder.record(&feed.observer);
     }
     let held = usize::try_from(held_bytes() - before - of_observer).expect("a recording takes something");
-    (held, recorder.bytes(), recorder, feed)
+    (held, recorder.memory_bytes(), recorder, feed)
 }
 
 // Beyond what the limit allows detail goes; what is really held stays below 150 MiB.
@@ -52,6 +52,6 @@ fn a_recording_reports_its_size_and_ten_busy_minutes_take_less_than_150_mib() {
         let then_ms = feed.now_ms - 10_000;
         let request = ViewRequest { at_ms: Some(then_ms), ..ViewRequest::default() };
         let view = recorder.view_at(&mut feed.observer, &request, then_ms).expect("it is recorded");
-        assert_eq!((view.at_ms, recorder.bytes()), (then_ms, reported));
+        assert_eq!((view.at_ms, recorder.memory_bytes()), (then_ms, reported));
     }
 }

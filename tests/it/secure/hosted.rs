@@ -169,7 +169,7 @@ fn the_http_api_and_the_schema_registry_speak_tls_with_a_certificate_of_the_clus
         let url = ready[field].as_str().expect("its address");
         assert!(url.starts_with("https://127.0.0.1:"), "{url}");
         let get = |url: &str, trusted: &[CertificateDer<'static>]| {
-            let agent = http::agent(url, Some(trusted), Duration::from_secs(10)).expect("an agent");
+            let agent = http::build_agent(url, Some(trusted), Duration::from_secs(10)).expect("an agent");
             agent.get(format!("{url}{path}")).call().map(|response| response.status().as_u16())
         };
         assert_eq!(get(url, std::slice::from_ref(&ca)).expect("an answer"), expected);

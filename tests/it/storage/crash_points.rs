@@ -4,10 +4,10 @@
 use super::{StoreAction, StoreHarness, StoreModel, arb_action, batch, busy_options, eager_options, flooded_options};
 use crate::crash_points::{CrashPoint, is_exhaustive, record_crash_points};
 use crate::support::{env_number, on_all_cores};
-use kafkarium_engine::data_loss::StoreLosses;
-use kafkarium_engine::io::{LogRead, LogStore, StorageOp};
+use kafkarium_engine::data_loss::StoreDataLoss;
+use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_protocol::ids::LogId;
-use kafkarium_storage::{BrokerStore, StoreOptions, compact, ignore_events};
+use kafkarium_storage::{BrokerStore, StoreOptions, compact_database, noop_listener};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -77,16 +77,16 @@ fn collect_crash_points(options: &StoreOptions, steps: &[StoreAction]) -> (Vec<S
         acknowledged.store(rig.synced, Ordering::SeqCst);
         rig.step(&StoreAction::PowerLoss);
         drop(rig);
-        compact(folder.path(), options).expect("compacted");
+        compact_database(folder.path(), options).expect("compacted");
     });
     (history, points)
 }
 
 /// Opens a store, and compares it with the allowed states. A note about a loss is a value that no state has.
 fn check_recovery(folder: &Path, allowed: &[StoreModel]) -> Result<(), String> {
-    let store = BrokerStore::open(folder, busy_options(), ignore_events()).map_err(|error| error.to_string())?;
+    let store = BrokerStore::open(folder, busy_options(), noop_listener()).map_err(|error| error.to_string())?;
     if !allowed.contains(&StoreModel::read_from(&store)) {
-        return Err(format!("it has {:?} and {:?}", store.logs(), StoreLosses::read(&store)));
+        return Err(format!("it has {:?} and {:?}", store.logs(), StoreDataLoss::read(&store)));
     }
     store.close().map(drop).map_err(|error| error.to_string())
 }
@@ -122,7 +122,7 @@ fn the_store_opens_after_a_kill_at_any_change_of_a_file() {
     for run in 0..env_number("CRASH_RUNS", 0) {
         let steps = prop::collection::vec(arb_action(), 40).new_tree(&mut runner).expect("steps").current();
         // The last two flush only if they have no room.
-        let narrow = |options| StoreOptions { tail_bytes: 300_000, ..options };
+        let narrow = |options| StoreOptions { max_unflushed_bytes: 300_000, ..options };
         let (options, flushes) = match run % 3 {
             0 => (eager_options(), true),
             1 => (narrow(busy_options()), false),
@@ -167,13 +167,13 @@ fn a_last_segment_without_a_header_leaves_older_batches_readable() {
 fn a_missing_log_directory_is_reported_after_a_kill_during_the_start() {
     let folder = tempfile::tempdir().expect("a folder");
     let options = StoreOptions { log_dirs: 2, ..busy_options() };
-    let open = |folder: &Path| BrokerStore::open(folder, options.clone(), ignore_events()).expect("opens");
+    let open = |folder: &Path| BrokerStore::open(folder, options.clone(), noop_listener()).expect("opens");
     let mut store = open(folder.path());
     store.persist(1, false);
     store.close().expect("closes");
     std::fs::remove_dir_all(folder.path().join("log-dir-2")).expect("removed");
     on_all_cores(&record_crash_points(folder.path(), |_| drop(open(folder.path()))), |point| {
-        assert!(StoreLosses::read(&open(point.restore().path())).everything.is_some(), "{}", point.name);
+        assert!(StoreDataLoss::read(&open(point.restore().path())).everything.is_some(), "{}", point.name);
     });
 }
 
@@ -182,7 +182,7 @@ fn files_are_for_their_owner_only_also_those_of_earlier_versions() {
     let folder = tempfile::tempdir().expect("a folder");
     let paths = || std::fs::read_dir(folder.path()).expect("a folder").map(|entry| entry.expect("an entry").path());
     for _ in 0..2 {
-        let mut store = BrokerStore::open(folder.path(), busy_options(), ignore_events()).expect("opens");
+        let mut store = BrokerStore::open(folder.path(), busy_options(), noop_listener()).expect("opens");
         store.write(StorageOp::PutMeta { key: "key".to_owned(), value: "secret".into() });
         store.persist(1, false);
         store.close().expect("closes");

@@ -2,7 +2,7 @@
 
 use super::{StoreAction, StoreHarness, StoreModel, batch, create_filled_log, flooded_options};
 use crate::support::TIMEOUT;
-use kafkarium_engine::io::{LogRead, StorageOp};
+use kafkarium_engine::io::{LogReader, StorageOp};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_storage::{BrokerStore, CrashKind, StoreEvent, StoreOptions};
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ fn fill_segments(rig: &mut StoreHarness) -> LogId {
 fn delete_filled(rig: &mut StoreHarness, log: LogId) {
     rig.write(StorageOp::DeleteLog { log });
     rig.persist(true);
-    repeat_until(rig, |store| store.control().bytes() < 3_000_000, |_| ());
+    repeat_until(rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
 }
 
 /// Does something again and again until a store is as it should be.
@@ -70,8 +70,8 @@ fn a_flood_is_synced_instead_of_flushed() {
         end += 10;
     };
     (0..40).for_each(|_| write_on(&mut rig));
-    repeat_until(&mut rig, |store| store.synced_up_to(LogId(0)).is_some_and(|end| end >= 600), write_on);
-    assert_eq!(rig.store().control().flushes(), 0);
+    repeat_until(&mut rig, |store| store.synced_end_offset(LogId(0)).is_some_and(|end| end >= 600), write_on);
+    assert_eq!(rig.store().control().flush_count(), 0);
     let before = rig.model().clone();
     rig.crash(CrashKind::PowerLoss);
     assert!(rig.store().logs()[0].end_offset >= 600);
@@ -90,7 +90,7 @@ fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
     (0..40).for_each(|n| write(&mut rig, n));
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 390 });
     rig.persist(true);
-    repeat_until(&mut rig, |store| store.control().bytes() < 3_000_000, |_| ());
+    repeat_until(&mut rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
     rig.close();
     let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
     assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
@@ -103,13 +103,13 @@ fn segments_of_a_deleted_log_are_flushed_together_in_a_flood_and_other_logs_keep
         let directory = tempfile::tempdir().expect("a directory");
         let mut rig = StoreHarness::new(
             Some(directory.path()),
-            StoreOptions { flood_bytes: 0, hot_bytes: 0, ..never_flushing() },
+            StoreOptions { peak_load_bytes: 0, hot_bytes: 0, ..never_flushing() },
         );
         rig.step(&StoreAction::Create);
         let log = fill_segments(&mut rig);
-        assert_eq!(rig.store().control().flushes(), 0);
+        assert_eq!(rig.store().control().flush_count(), 0);
         delete_filled(&mut rig, log);
-        let flushes = rig.store().control().flushes();
+        let flushes = rig.store().control().flush_count();
         assert!(flushes <= 3, "{flushes} flushes for 40 segments");
         assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == *rig.model());
         rig.crash(end);
@@ -120,14 +120,15 @@ fn segments_of_a_deleted_log_are_flushed_together_in_a_flood_and_other_logs_keep
 #[test]
 fn a_deletion_counts_without_a_later_write() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions { tail_bytes: 8_100_000, ..never_flushing() });
+    let mut rig =
+        StoreHarness::new(Some(directory.path()), StoreOptions { max_unflushed_bytes: 8_100_000, ..never_flushing() });
     rig.step(&StoreAction::Create);
     let log = fill_segments(&mut rig);
     rig.write(StorageOp::DeleteLog { log });
     rig.persist(false);
     // Clients that have no room make a flush due.
     assert!(!rig.store().has_client_capacity());
-    repeat_until(&mut rig, |store| store.control().bytes() < 3_000_000, |_| ());
+    repeat_until(&mut rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
 }
 
 #[test]
@@ -169,7 +170,7 @@ fn spare_files_are_limited_and_removed_after_a_load() {
 fn a_few_writes_are_synced_during_a_flood_of_reads() {
     let directory = tempfile::tempdir().expect("a directory");
     let options =
-        StoreOptions { flush_bytes: u64::MAX, backlog_bytes: u64::MAX, flood_bytes: 100_000, ..flooded_options() };
+        StoreOptions { flush_bytes: u64::MAX, backlog_bytes: u64::MAX, peak_load_bytes: 100_000, ..flooded_options() };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 5);
     let read_on = |rig: &mut StoreHarness| {
@@ -178,7 +179,7 @@ fn a_few_writes_are_synced_during_a_flood_of_reads() {
         }
         rig.persist(false);
     };
-    repeat_until(&mut rig, |store| store.synced_up_to(LogId(0)) == Some(50), read_on);
+    repeat_until(&mut rig, |store| store.synced_end_offset(LogId(0)) == Some(50), read_on);
     rig.crash(CrashKind::PowerLoss);
     assert_eq!(rig.store().logs()[0].end_offset, 50);
 }
@@ -203,21 +204,21 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
     while !rig.store().has_client_capacity() {
         assert_eq!(rig.notes.recv_timeout(TIMEOUT), Ok(StoreEvent::HasCapacity));
     }
-    assert_eq!(rig.store().synced_up_to(LogId(0)), Some(end - 1));
-    assert_eq!(rig.store().control().flushes(), 0);
+    assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(end - 1));
+    assert_eq!(rig.store().control().flush_count(), 0);
 }
 
 #[test]
 fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions { flood_bytes: 0, ..never_flushing() });
+    let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions { peak_load_bytes: 0, ..never_flushing() });
     rig.step(&StoreAction::Create);
     for _ in 0..3 {
         rig.step(&StoreAction::Append { log: 0, gap: 0, records: 1, body: 100_000 });
         rig.persist(false);
     }
     let log = fill_segments(&mut rig);
-    assert_eq!(rig.store().control().flushes(), 0);
+    assert_eq!(rig.store().control().flush_count(), 0);
     // The flood is over before the flushes are, and no write wakes the store after a rest.
     rig.store().control().set_disk_delay(Duration::from_millis(300));
     delete_filled(&mut rig, log);
@@ -226,8 +227,10 @@ fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
 
 /// A store after a reboot, with a damaged batch in the oldest of forty waiting segments. Returns that batch's log.
 fn rebooted_with_damage<'a>(directory: &'a Path, stop: impl FnOnce(BrokerStore)) -> (StoreHarness<'a>, LogId) {
-    let mut rig =
-        StoreHarness::new(Some(directory), StoreOptions { flood_bytes: 0, backlog_bytes: 20_000, ..never_flushing() });
+    let mut rig = StoreHarness::new(
+        Some(directory),
+        StoreOptions { peak_load_bytes: 0, backlog_bytes: 20_000, ..never_flushing() },
+    );
     rig.step(&StoreAction::Create);
     let log = fill_segments(&mut rig);
     stop(rig.store.take().expect("open"));

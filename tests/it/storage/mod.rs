@@ -5,7 +5,7 @@ mod load;
 
 use crate::support::TIMEOUT;
 use bytes::Bytes;
-use kafkarium_engine::io::{LogInfo, LogRead, LogStore, StorageOp};
+use kafkarium_engine::io::{LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use kafkarium_storage::{BrokerStore, CrashKind, Durability, MemoryStore, StoreEvent, StoreOptions, corrupt_tail};
@@ -92,9 +92,9 @@ impl StoreModel {
     }
 
     /// Reads everything a store has into a model.
-    fn read_from(store: &dyn LogRead) -> StoreModel {
+    fn read_from(store: &dyn LogReader) -> StoreModel {
         let mut model = StoreModel::default();
-        for LogInfo { log, start_offset, end_offset, .. } in store.logs() {
+        for StoreLogSummary { log, start_offset, end_offset, .. } in store.logs() {
             let mut batches: Vec<Batch> = Vec::new();
             let mut from = start_offset;
             loop {
@@ -255,7 +255,7 @@ impl<'a> StoreHarness<'a> {
         let found = (least..self.history.len()).find(|n| self.history[*n] == recovered);
         let found = found.unwrap_or_else(|| panic!("{how:?}: not one of the states that may come back"));
         if infos.len() == recovered.logs.len() && self.history.len() - 1 == found {
-            let ends = |infos: &[LogInfo]| infos.iter().map(|info| info.end_offset).collect::<Vec<_>>();
+            let ends = |infos: &[StoreLogSummary]| infos.iter().map(|info| info.end_offset).collect::<Vec<_>>();
             assert_eq!(ends(&infos), ends(&self.store().logs()), "what was said to be left is what came back");
         }
         assert!(!self.store().was_clean());
@@ -287,11 +287,11 @@ impl<'a> StoreHarness<'a> {
             StoreAction::AwaitFlush => {
                 self.persist(false);
                 let control = self.store().control();
-                let before = control.flushes();
+                let before = control.flush_count();
                 // Only a write makes a flush due.
                 self.write(StorageOp::PutMeta { key: "flush".to_owned(), value: Bytes::new() });
                 self.persist(false);
-                while self.directory.is_some() && control.flushes() == before {
+                while self.directory.is_some() && control.flush_count() == before {
                     std::thread::yield_now();
                 }
             }
@@ -396,7 +396,7 @@ fn busy_options() -> StoreOptions {
 /// The same while nothing is flushed because too much comes: it is synced instead.
 fn flooded_options() -> StoreOptions {
     let busy_interval = Duration::from_millis(2);
-    StoreOptions { backlog_bytes: 20_000, flood_bytes: 0, cached_bytes: 50_000, busy_interval, ..busy_options() }
+    StoreOptions { backlog_bytes: 20_000, peak_load_bytes: 0, cached_bytes: 50_000, busy_interval, ..busy_options() }
 }
 
 proptest! {
@@ -424,7 +424,7 @@ proptest! {
         let directory = tempfile::tempdir().expect("a directory");
         let options = match is_flushed_at_times {
             // Refused room is what makes it flush.
-            true => StoreOptions { tail_bytes: 300_000, ..busy_options() },
+            true => StoreOptions { max_unflushed_bytes: 300_000, ..busy_options() },
             false => busy_options(),
         };
         let actions: Vec<StoreAction> = actions.into_iter().filter(|arb_action| !matches!(arb_action, StoreAction::AwaitFlush)).collect();
@@ -434,9 +434,9 @@ proptest! {
     #[test]
     fn a_store_in_a_flood_is_the_model(actions in prop::collection::vec(arb_action(), 1..80), is_narrow in any::<bool>()) {
         let directory = tempfile::tempdir().expect("a directory");
-        let tail_bytes = if is_narrow { 300_000 } else { u64::MAX };
+        let max_unflushed_bytes = if is_narrow { 300_000 } else { u64::MAX };
         let actions: Vec<StoreAction> = actions.into_iter().filter(|arb_action| !matches!(arb_action, StoreAction::AwaitFlush)).collect();
-        check_against_model(Some(directory.path()), &StoreOptions { tail_bytes, ..flooded_options() }, &actions);
+        check_against_model(Some(directory.path()), &StoreOptions { max_unflushed_bytes, ..flooded_options() }, &actions);
     }
 
     #[test]
@@ -479,12 +479,16 @@ fn a_damaged_batch_is_refused_by_its_crc_and_the_others_are_read() {
     rig.store.take().expect("open").close().expect("closed");
     rig.open(None);
     let control = rig.store().control();
-    assert_eq!(control.corrupt(LogId(0), Some(25)).expect("a database"), Some(20));
-    assert_eq!(control.corrupt(LogId(0), Some(99)).expect("a database"), None);
+    assert_eq!(control.corrupt_batch(LogId(0), Some(25)).expect("a database"), Some(20));
+    assert_eq!(control.corrupt_batch(LogId(0), Some(99)).expect("a database"), None);
     let error = rig.store().read(LogId(0), 20, 1).expect_err("damaged");
     assert_eq!(error.damaged, Some(20..30), "{error}");
     assert_eq!(rig.store().read(LogId(0), 30, 1).expect("whole")[0].header.base_offset, 30);
-    assert_eq!(control.corrupt(LogId(0), None).expect("a database"), Some(40), "without an offset it is the last one");
+    assert_eq!(
+        control.corrupt_batch(LogId(0), None).expect("a database"),
+        Some(40),
+        "without an offset it is the last one"
+    );
     assert!(rig.store().read(LogId(0), 40, 1).is_err());
 }
 
@@ -504,7 +508,7 @@ fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
     std::fs::write(&first, bytes).expect("written");
     assert_eq!(rig.store().read(LogId(0), 0, 1).expect_err("damaged").damaged, Some(0..10));
     assert_eq!(rig.store().read(LogId(0), 10, 1).expect("whole"), [batch(10, 10, 1_000)]);
-    assert_eq!(rig.store().control().flushes(), 0);
+    assert_eq!(rig.store().control().flush_count(), 0);
 }
 
 #[test]
@@ -515,7 +519,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 40);
     rig.persist(false);
-    assert!(rig.store().control().bytes() > 40_000, "what only the journal has counts");
+    assert!(rig.store().control().size_bytes() > 40_000, "what only the journal has counts");
     let memory = rig.store.take().expect("open").close().expect("closes");
     let files = std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file"));
     let journaled: u64 = files
@@ -526,7 +530,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     rig.open(memory);
     assert!(rig.store().was_clean());
     assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
-    assert_eq!(rig.store().synced_up_to(LogId(0)), Some(400), "and safe from a loss of power");
+    assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(400), "and safe from a loss of power");
 }
 
 #[test]
@@ -560,7 +564,7 @@ fn a_write_after_synced_ones_is_flushed_soon() {
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 100) });
     assert!(rig.store().persist(seq, false), "on this thread");
     let (control, until) = (rig.store().control(), Instant::now() + TIMEOUT);
-    while control.flushes() == 0 {
+    while control.flush_count() == 0 {
         assert!(Instant::now() < until, "it waits as long as a synced one");
         std::thread::park_timeout(Duration::from_millis(20));
     }
@@ -590,7 +594,7 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
 fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     let directory = tempfile::tempdir().expect("a directory");
     let options =
-        StoreOptions { tail_bytes: 3_000, flush_interval: Duration::from_secs(60), ..StoreOptions::default() };
+        StoreOptions { max_unflushed_bytes: 3_000, flush_interval: Duration::from_secs(60), ..StoreOptions::default() };
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 1);
     rig.persist(false);

@@ -13,7 +13,9 @@ use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponseParti
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
-use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
+use kafkarium_protocol::consumer_protocol::{
+    ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::text;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +35,7 @@ fn parts(numbers: &[i32]) -> BTreeSet<TopicPartition> {
     numbers.iter().map(|number| part(*number)).collect()
 }
 
-fn at(offset: i64) -> OffsetAndEpoch {
+fn position_at(offset: i64) -> OffsetAndEpoch {
     OffsetAndEpoch { offset, leader_epoch: -1 }
 }
 
@@ -63,10 +65,10 @@ impl ScriptedMember {
     }
 
     /// Takes the only request of a type that it has to have sent by now.
-    fn take_request(&mut self, what: &str, is_it: impl Fn(&Request) -> bool) -> OutgoingRequest {
+    fn take_request(&mut self, what: &str, matches: impl Fn(&Request) -> bool) -> OutgoingRequest {
         self.poll();
-        let index = self.calls.iter().position(|call| is_it(&call.request));
-        let index = index.unwrap_or_else(|| panic!("{what} was not asked but {:?}", self.calls));
+        let index = self.calls.iter().position(|call| matches(&call.request));
+        let index = index.unwrap_or_else(|| panic!("{what} was not sent, but {:?}", self.calls));
         self.calls.remove(index)
     }
 
@@ -80,9 +82,9 @@ impl ScriptedMember {
         self.poll();
     }
 
-    fn has_request(&mut self, is_it: impl Fn(&Request) -> bool) -> bool {
+    fn has_request(&mut self, matches: impl Fn(&Request) -> bool) -> bool {
         self.poll();
-        self.calls.iter().any(|call| is_it(&call.request))
+        self.calls.iter().any(|call| matches(&call.request))
     }
 
     fn respond_find_coordinator(&mut self, broker: i32) {
@@ -118,7 +120,8 @@ impl ScriptedMember {
             .with_metadata(join.protocols[0].metadata.clone());
         let other = |(id, owned): &(&str, &[i32])| {
             let owned = owned.iter().map(|number| ("orders".to_owned(), *number)).collect();
-            let subscription = Subscription { topics: vec!["orders".to_owned()], owned, generation: generation - 1 };
+            let subscription =
+                ConsumerSubscription { topics: vec!["orders".to_owned()], owned, generation: generation - 1 };
             JoinGroupResponseMember::default()
                 .with_member_id(text(id))
                 .with_metadata(encode_subscription(&subscription))
@@ -141,10 +144,10 @@ impl ScriptedMember {
         join
     }
 
-    fn respond_sync(&mut self, given: &[i32]) -> m::SyncGroupRequest {
+    fn respond_sync(&mut self, assigned: &[i32]) -> m::SyncGroupRequest {
         let call = self.take_request("to sync", |request| matches!(request, Request::SyncGroup(_)));
-        let given = given.iter().map(|number| ("orders".to_owned(), *number)).collect();
-        let response = m::SyncGroupResponse::default().with_assignment(encode_assignment(&given));
+        let assigned = assigned.iter().map(|number| ("orders".to_owned(), *number)).collect();
+        let response = m::SyncGroupResponse::default().with_assignment(encode_assignment(&assigned));
         self.respond(&call, Response::SyncGroup(response));
         let Request::SyncGroup(sync) = call.request else { unreachable!() };
         sync
@@ -202,37 +205,37 @@ impl ScriptedMember {
         self.respond(&call, Response::Metadata(m::MetadataResponse::default().with_topics(vec![topic_metadata])));
     }
 
-    /// Answers what each member of the group has.
-    fn respond_describe(&mut self, state: &str, given: &[&[i32]]) {
+    /// Responds with the assignment of each member.
+    fn respond_describe(&mut self, state: &str, assigned: &[&[i32]]) {
         let call = self.take_request("the group", |request| matches!(request, Request::DescribeGroups(_)));
         let member = |numbers: &&[i32]| {
-            let given = numbers.iter().map(|number| ("orders".to_owned(), *number)).collect();
-            DescribedGroupMember::default().with_member_assignment(encode_assignment(&given))
+            let assigned = numbers.iter().map(|number| ("orders".to_owned(), *number)).collect();
+            DescribedGroupMember::default().with_member_assignment(encode_assignment(&assigned))
         };
         let group =
-            DescribedGroup::default().with_group_state(text(state)).with_members(given.iter().map(member).collect());
+            DescribedGroup::default().with_group_state(text(state)).with_members(assigned.iter().map(member).collect());
         self.respond(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
     }
 
-    fn events(&mut self) -> Vec<MemberEvent> {
+    fn events(&mut self) -> Vec<MembershipEvent> {
         self.member.take_events()
     }
 }
 
 /// A member of generation 1 that follows and owns these partitions, each committed at 10.
-fn follower(given: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+fn stable_follower(assigned: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::new(change);
     script.respond_find_coordinator(2);
     let protocol = script.member.options.assignors[0].name();
     script.respond_join(1, protocol, &[], false);
-    script.respond_sync(given);
+    script.respond_sync(assigned);
     script.respond_offsets(10);
     script.events();
     script
 }
 
 fn cooperative(options: &mut MemberOptions) {
-    options.assignors = vec![Assignor::CooperativeSticky];
+    options.assignors = vec![PartitionAssignor::CooperativeSticky];
 }
 
 #[test]
@@ -248,8 +251,11 @@ fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
     let sync = script.respond_sync(&[0, 1]);
     assert_eq!((sync.generation_id, sync.assignments.len()), (1, 0));
     script.respond_offsets(7);
-    let placed = [0, 1].map(|number| (part(number), Some(at(7)))).into_iter().collect();
-    assert_eq!(script.events(), [MemberEvent::Joined { generation: 1, partitions: 2 }, MemberEvent::Assigned(placed)]);
+    let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
+    assert_eq!(
+        script.events(),
+        [MembershipEvent::Joined { generation: 1, partitions: 2 }, MembershipEvent::Assigned(placed)]
+    );
     assert_eq!(script.member.owned(), &parts(&[0, 1]));
 }
 
@@ -263,21 +269,21 @@ fn requests_to_the_coordinator_go_to_it_on_a_connection_of_their_own() {
 }
 
 #[test]
-fn the_leader_shares_the_partitions_that_there_are() {
+fn the_leader_assigns_the_existing_partitions() {
     let mut script = ScriptedMember::new(|_| {});
     script.respond_find_coordinator(2);
     script.respond_join(1, "range", &[("m-2", &[])], true);
     script.respond_metadata(5);
     let sync = script.respond_sync(&[0, 1, 2]);
-    let given: BTreeMap<&str, Vec<i32>> = sync
+    let assigned: BTreeMap<&str, Vec<i32>> = sync
         .assignments
         .iter()
-        .map(|given| {
-            let read = decode_assignment(given.assignment.clone()).expect("an assignment");
-            (given.member_id.as_str(), read.into_iter().map(|(_, number)| number).collect())
+        .map(|assigned| {
+            let read = decode_assignment(assigned.assignment.clone()).expect("an assignment");
+            (assigned.member_id.as_str(), read.into_iter().map(|(_, number)| number).collect())
         })
         .collect();
-    assert_eq!(given, BTreeMap::from([(ID, vec![0, 1, 2]), ("m-2", vec![3, 4])]));
+    assert_eq!(assigned, BTreeMap::from([(ID, vec![0, 1, 2]), ("m-2", vec![3, 4])]));
     assert_eq!(sync.protocol_name.as_deref(), Some("range"));
 }
 
@@ -315,11 +321,11 @@ fn a_missing_topic_is_assigned_once_it_is_created() {
 }
 
 #[test]
-fn in_an_eager_rebalance_everything_is_committed_and_given_up_before_joining_again() {
-    let mut script = follower(&[0, 1], |_| {});
-    script.member.processed(&part(0), at(25));
+fn an_eager_rebalance_commits_and_revokes_everything_before_rejoining() {
+    let mut script = stable_follower(&[0, 1], |_| {});
+    script.member.processed(&part(0), position_at(25));
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
-    assert_eq!(script.events(), [MemberEvent::Revoked(parts(&[0, 1]))]);
+    assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[0, 1]))]);
     assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 1));
     script.respond_join(2, "range", &[], false);
@@ -328,21 +334,21 @@ fn in_an_eager_rebalance_everything_is_committed_and_given_up_before_joining_aga
 }
 
 #[test]
-fn in_a_cooperative_rebalance_a_member_keeps_what_it_has_and_joins_once_more_when_it_gave_something_up() {
-    let mut script = follower(&[0, 1, 2], cooperative);
+fn a_cooperative_rebalance_keeps_partitions_and_rejoins_after_a_revocation() {
+    let mut script = stable_follower(&[0, 1, 2], cooperative);
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     let join = script.respond_join(2, "cooperative-sticky", &[], false);
     let owned = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
     assert_eq!(owned.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((3, 1)));
-    assert_eq!(script.events(), [], "it goes on reading meanwhile");
-    script.member.processed(&part(2), at(31));
+    assert_eq!(script.events(), [], "it keeps fetching meanwhile");
+    script.member.processed(&part(2), position_at(31));
     script.respond_sync(&[0, 1]);
     let events = script.events();
-    assert_eq!(events[1..], [MemberEvent::Revoked(parts(&[2]))]);
+    assert_eq!(events[1..], [MembershipEvent::Revoked(parts(&[2]))]);
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(2, 31)]), 2), "in the new generation");
     script.respond_join(3, "cooperative-sticky", &[], false);
     script.respond_sync(&[0, 1]);
-    assert_eq!(script.events(), [MemberEvent::Joined { generation: 3, partitions: 2 }]);
+    assert_eq!(script.events(), [MembershipEvent::Joined { generation: 3, partitions: 2 }]);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetFetch(_))), "it knows where it is");
 }
 
@@ -350,7 +356,7 @@ fn in_a_cooperative_rebalance_a_member_keeps_what_it_has_and_joins_once_more_whe
 fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
     let mut script = ScriptedMember::new(|options| {
         cooperative(options);
-        options.instance = Some("till-1".to_owned());
+        options.instance_id = Some("till-1".to_owned());
     });
     script.respond_find_coordinator(2);
     let (call, _) = script.join_call();
@@ -373,7 +379,7 @@ fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
 #[test]
 fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile() {
     for (partitions, has_changed) in [(2, false), (3, true)] {
-        let mut script = ScriptedMember::new(|options| options.instance = Some("till-1".to_owned()));
+        let mut script = ScriptedMember::new(|options| options.instance_id = Some("till-1".to_owned()));
         script.respond_find_coordinator(2);
         let (call, join) = script.join_call();
         let own = JoinGroupResponseMember::default()
@@ -398,7 +404,7 @@ fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile
 
 #[test]
 fn a_member_rediscovers_a_dead_coordinator_and_keeps_its_generation() {
-    let mut script = follower(&[0], |_| {});
+    let mut script = stable_follower(&[0], |_| {});
     script.wait(3_000);
     let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.fail(&call);
@@ -426,8 +432,8 @@ fn a_loading_coordinator_is_retried_and_a_moved_one_is_rediscovered() {
 
 #[test]
 fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
-    let mut script = follower(&[0], |_| {});
-    script.member.processed(&part(0), at(40));
+    let mut script = stable_follower(&[0], |_| {});
+    script.member.processed(&part(0), position_at(40));
     script.wait(5_000);
     script.respond_commit(ErrorCode::NotCoordinator);
     script.wait(RETRY_BACKOFF_MS);
@@ -443,10 +449,10 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
 
 #[test]
 fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
-    let mut script = follower(&[0, 1], |_| {});
-    script.member.processed(&part(0), at(40));
+    let mut script = stable_follower(&[0, 1], |_| {});
+    script.member.processed(&part(0), position_at(40));
     script.respond_heartbeat(ErrorCode::UnknownMemberId);
-    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0, 1]))]);
+    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0, 1]))]);
     script.wait(RETRY_BACKOFF_MS);
     assert!(
         !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
@@ -458,11 +464,11 @@ fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
 
 #[test]
 fn a_member_of_an_old_generation_joins_under_its_old_id() {
-    let mut script = follower(&[0], cooperative);
-    script.member.processed(&part(0), at(40));
+    let mut script = stable_follower(&[0], cooperative);
+    script.member.processed(&part(0), position_at(40));
     script.member.commit();
     script.respond_commit(ErrorCode::IllegalGeneration);
-    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
+    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
     script.wait(RETRY_BACKOFF_MS);
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), ID);
@@ -471,20 +477,20 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
 }
 
 #[test]
-fn a_static_member_that_was_replaced_is_over() {
-    let mut script = follower(&[0], |options| options.instance = Some("till-1".to_owned()));
+fn a_replaced_static_member_fails() {
+    let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.respond_heartbeat(ErrorCode::FencedInstanceId);
-    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
+    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
     assert!(script.member.has_left());
     assert_eq!(script.member.failure().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
     script.wait(10_000);
-    assert!(script.calls.is_empty(), "it says nothing any more: {:?}", script.calls);
+    assert!(script.calls.is_empty(), "it sends no more requests: {:?}", script.calls);
 }
 
 #[test]
 fn a_leaving_member_commits_and_then_sends_leave_group() {
-    let mut script = follower(&[0], |_| {});
-    script.member.processed(&part(0), at(12));
+    let mut script = stable_follower(&[0], |_| {});
+    script.member.processed(&part(0), position_at(12));
     script.member.leave(script.now_ms, 3_000);
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     let call = script.take_request("to leave", |request| matches!(request, Request::LeaveGroup(_)));
@@ -493,17 +499,17 @@ fn a_leaving_member_commits_and_then_sends_leave_group() {
     assert!(!script.member.has_left());
     script.respond(&call, Response::LeaveGroup(m::LeaveGroupResponse::default()));
     assert!(script.member.has_left());
-    assert_eq!((script.events(), script.member.failure()), (vec![MemberEvent::Revoked(parts(&[0]))], None));
+    assert_eq!((script.events(), script.member.failure()), (vec![MembershipEvent::Revoked(parts(&[0]))], None));
 }
 
 #[test]
 fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordinator() {
-    let mut script = follower(&[0], |options| options.instance = Some("till-1".to_owned()));
+    let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.member.leave(script.now_ms, 3_000);
     script.poll();
     assert!(script.member.has_left());
-    let mut script = follower(&[0], |_| {});
-    script.member.processed(&part(0), at(12));
+    let mut script = stable_follower(&[0], |_| {});
+    script.member.processed(&part(0), position_at(12));
     script.member.leave(script.now_ms, 3_000);
     script.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
     script.wait(2_999);
@@ -513,24 +519,24 @@ fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordina
 }
 
 #[test]
-fn nothing_is_committed_by_itself_when_that_is_done_by_hand() {
-    let mut script = follower(&[0], |options| options.auto_commit_interval_ms = None);
-    script.member.processed(&part(0), at(12));
+fn nothing_is_committed_without_auto_commit() {
+    let mut script = stable_follower(&[0], |options| options.auto_commit_interval_ms = None);
+    script.member.processed(&part(0), position_at(12));
     script.wait(60_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
     script.member.commit();
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
-    script.member.processed(&part(0), at(13));
+    script.member.processed(&part(0), position_at(13));
     script.wait(5_000);
-    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one word is one commit");
+    assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one call sends one commit");
 }
 
 #[test]
 fn a_response_for_an_older_generation_changes_nothing() {
-    let mut script = follower(&[0], cooperative);
+    let mut script = stable_follower(&[0], cooperative);
     script.wait(3_000);
     let late = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-    script.member.processed(&part(0), at(12));
+    script.member.processed(&part(0), position_at(12));
     script.member.commit();
     script.respond_commit(ErrorCode::RebalanceInProgress);
     script.respond_join(2, "cooperative-sticky", &[], false);

@@ -10,18 +10,24 @@ const ORDERS: Uuid = Uuid::from_u128(77);
 impl ScriptedMember {
     fn reconciling(change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
         ScriptedMember::new(|options| {
-            options.protocol = MemberProtocol::Consumer { member_id: ID.to_owned() };
+            options.protocol = GroupProtocolChoice::Consumer { member_id: ID.to_owned() };
             change(options);
         })
     }
 
-    /// Responds to its heartbeat; `given` is the assignment if it has changed.
-    fn respond_assignment(&mut self, epoch: i32, given: Option<&[i32]>) -> m::ConsumerGroupHeartbeatRequest {
+    /// Responds to its heartbeat; `assigned` is the assignment if it has changed.
+    fn respond_assignment(&mut self, epoch: i32, assigned: Option<&[i32]>) -> m::ConsumerGroupHeartbeatRequest {
         self.respond_consumer_heartbeat(
-            m::ConsumerGroupHeartbeatResponse::default().with_member_epoch(epoch).with_assignment(given.map(|given| {
-                let topic = TopicPartitions::default().with_topic_id(ORDERS).with_partitions(given.to_vec());
-                Assignment::default().with_topic_partitions(if given.is_empty() { Vec::new() } else { vec![topic] })
-            })),
+            m::ConsumerGroupHeartbeatResponse::default().with_member_epoch(epoch).with_assignment(assigned.map(
+                |assigned| {
+                    let topic = TopicPartitions::default().with_topic_id(ORDERS).with_partitions(assigned.to_vec());
+                    Assignment::default().with_topic_partitions(if assigned.is_empty() {
+                        Vec::new()
+                    } else {
+                        vec![topic]
+                    })
+                },
+            )),
         )
     }
 
@@ -59,10 +65,10 @@ fn owned(heartbeat: &m::ConsumerGroupHeartbeatRequest) -> Option<Vec<i32>> {
 }
 
 /// A member in epoch 1 that owns these partitions, each committed at 10.
-fn stable_member(given: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+fn stable_member(assigned: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::reconciling(change);
     script.respond_find_coordinator(2);
-    script.respond_assignment(1, Some(given));
+    script.respond_assignment(1, Some(assigned));
     script.respond_topic_names();
     script.respond_offsets(10);
     script.respond_assignment(1, None);
@@ -91,10 +97,13 @@ fn a_member_joins_in_epoch_zero_and_acknowledges_its_assignment() {
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(2);
     script.respond_offsets(7);
-    let placed = [0, 1].map(|number| (part(number), Some(at(7)))).into_iter().collect();
-    assert_eq!(script.events(), [MemberEvent::Joined { generation: 3, partitions: 2 }, MemberEvent::Assigned(placed)]);
+    let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
+    assert_eq!(
+        script.events(),
+        [MembershipEvent::Joined { generation: 3, partitions: 2 }, MembershipEvent::Assigned(placed)]
+    );
     script.wait(500 - 2 * RETRY_BACKOFF_MS);
-    assert!(!script.has_heartbeat(), "the coordinator said how often: 500 ms after it said it");
+    assert!(!script.has_heartbeat(), "the coordinator's interval applies: 500 ms after its response");
     script.wait(RETRY_BACKOFF_MS);
     let quiet = script.respond_assignment(3, None);
     assert_eq!((owned(&quiet), quiet.rebalance_timeout_ms), (None, -1));
@@ -103,10 +112,10 @@ fn a_member_joins_in_epoch_zero_and_acknowledges_its_assignment() {
 #[test]
 fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     let mut script = stable_member(&[0, 1], |_| {});
-    script.member.processed(&part(1), at(25));
+    script.member.processed(&part(1), position_at(25));
     script.wait(500);
     script.respond_assignment(1, Some(&[0]));
-    assert_eq!(script.events(), [MemberEvent::Revoked(parts(&[1]))]);
+    assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[1]))]);
     assert!(!script.has_heartbeat(), "the commit comes first");
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(1, 25)]), 1));
     let heartbeat = script.respond_assignment(2, None);
@@ -115,17 +124,20 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     script.wait(500);
     script.respond_assignment(2, Some(&[0, 2]));
     script.respond_offsets(30);
-    assert_eq!(script.events().last(), Some(&MemberEvent::Assigned(BTreeMap::from([(part(2), Some(at(30)))]))));
+    assert_eq!(
+        script.events().last(),
+        Some(&MembershipEvent::Assigned(BTreeMap::from([(part(2), Some(position_at(30)))])))
+    );
 }
 
 #[test]
 fn a_fenced_member_loses_everything_and_joins_under_its_id() {
     for error in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId] {
         let mut script = stable_member(&[0], |_| {});
-        script.member.processed(&part(0), at(25));
+        script.member.processed(&part(0), position_at(25));
         script.wait(500);
         script.respond_error(error);
-        assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
+        assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
         script.wait(RETRY_BACKOFF_MS);
         let joins = script.respond_assignment(5, Some(&[]));
         assert_eq!((joins.member_epoch, joins.member_id.as_str(), owned(&joins)), (0, ID, Some(Vec::new())));
@@ -138,7 +150,7 @@ fn a_member_of_an_unknown_group_rejoins_unless_it_was_joining() {
     let mut script = stable_member(&[0], |_| {});
     script.wait(5_000);
     script.respond_error(ErrorCode::GroupIdNotFound);
-    assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))], "a broker that no longer coordinates may say so");
+    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))], "a former coordinator may return this error");
     script.wait(RETRY_BACKOFF_MS);
     script.respond_assignment(1, Some(&[0]));
     assert_eq!(script.member.failure(), None);
@@ -173,7 +185,7 @@ fn a_full_heartbeat_drops_unreconciled_partitions_until_they_are_assigned_again(
     script.respond_find_coordinator(3);
     assert!(script.has_heartbeat());
     script.respond_topic_names();
-    assert!(script.member.owned().is_empty(), "it said that it has none of them");
+    assert!(script.member.owned().is_empty(), "it reported no owned partitions");
     let heartbeat = script.respond_assignment(2, Some(&[0]));
     assert_eq!((heartbeat.member_epoch, owned(&heartbeat)), (1, Some(Vec::new())));
     script.poll();
@@ -183,7 +195,7 @@ fn a_full_heartbeat_drops_unreconciled_partitions_until_they_are_assigned_again(
 #[test]
 fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     let mut script = stable_member(&[0], |_| {});
-    script.member.processed(&part(0), at(25));
+    script.member.processed(&part(0), position_at(25));
     script.member.commit();
     assert_eq!(script.respond_commit(ErrorCode::StaleMemberEpoch).1, 1);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
@@ -195,8 +207,8 @@ fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
 #[test]
 fn a_leaving_member_reports_whether_it_leaves_permanently() {
     for (instance, epoch) in [(None, -1), (Some("till-1".to_owned()), -2)] {
-        let mut script = stable_member(&[0], |options| options.instance.clone_from(&instance));
-        script.member.processed(&part(0), at(12));
+        let mut script = stable_member(&[0], |options| options.instance_id.clone_from(&instance));
+        script.member.processed(&part(0), position_at(12));
         script.member.leave(script.now_ms, 3_000);
         assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
         let heartbeat = script.respond_assignment(epoch, None);
@@ -207,7 +219,7 @@ fn a_leaving_member_reports_whether_it_leaves_permanently() {
 
 #[test]
 fn an_instance_id_in_use_is_rejected_with_a_message() {
-    let mut script = ScriptedMember::reconciling(|options| options.instance = Some("till-1".to_owned()));
+    let mut script = ScriptedMember::reconciling(|options| options.instance_id = Some("till-1".to_owned()));
     script.respond_find_coordinator(2);
     script.respond_error(ErrorCode::UnreleasedInstanceId);
     assert_eq!(

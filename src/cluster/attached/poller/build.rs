@@ -1,8 +1,8 @@
 //! Builds the request of each poll, from what is in view.
 
-use super::super::remote_state::GroupKind;
+use super::super::remote_state::GroupProtocolKind;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
-use super::poll_kind::PollKind;
+use super::poll_kind::PollRequestKind;
 use super::{DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, Poller, TRANSACTIONS_TOPIC};
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
@@ -12,51 +12,55 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Poller {
-    /// The request for a question now, and its receiver; `None`: there is nothing to ask.
-    pub(super) fn build_request(&self, poll_kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    /// The request for a kind of poll, and its target; `None`: there is nothing to request.
+    pub(super) fn build_request(&self, poll_kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
             (!partitions.is_empty()).then(|| requests::list_offsets(partitions, replica, timestamp))
         };
-        let describe = |broker, wanted: GroupKind, request: fn(&[Arc<str>]) -> Request| {
+        let describe = |broker, wanted: GroupProtocolKind, request: fn(&[Arc<str>]) -> Request| {
             let names = self.groups_in_view(broker, |kind| kind == wanted);
             (!names.is_empty()).then(|| (RequestTarget::Broker(broker), request(&names), names))
         };
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
         match poll_kind {
-            PollKind::Metadata => alone(self.any_broker(), MetadataCache::request(None, false)),
-            PollKind::MetadataInView => {
+            PollRequestKind::Metadata => alone(self.any_broker(), MetadataCache::build_request(None, false)),
+            PollRequestKind::MetadataInView => {
                 let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
                 let topics = self.topics_in_view();
                 let is_due = is_large && !topics.is_empty();
-                is_due.then(|| (self.any_broker(), MetadataCache::request(Some(&topics), false), Vec::new()))
+                is_due.then(|| (self.any_broker(), MetadataCache::build_request(Some(&topics), false), Vec::new()))
             }
-            PollKind::Probe(broker) => alone(RequestTarget::Broker(broker), MetadataCache::request(Some(&[]), false)),
-            PollKind::HighWatermarks(broker) => {
+            PollRequestKind::Probe(broker) => {
+                alone(RequestTarget::Broker(broker), MetadataCache::build_request(Some(&[]), false))
+            }
+            PollRequestKind::HighWatermarks(broker) => {
                 alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
             }
-            PollKind::EndOffsets(broker) => alone(
+            PollRequestKind::EndOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
             ),
-            PollKind::StartOffsets(broker) => alone(
+            PollRequestKind::StartOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
             ),
-            PollKind::Quorum => {
+            PollRequestKind::Quorum => {
                 alone(self.broker_after_failures(self.remote.quorum_failures()), requests::describe_quorum())
             }
-            PollKind::Groups(broker) => {
+            PollRequestKind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
                 let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::list_groups(), Vec::new()))
             }
-            PollKind::ClassicGroups(broker) => describe(broker, GroupKind::Classic, requests::describe_groups),
-            PollKind::ConsumerGroups(broker) => {
-                describe(broker, GroupKind::Consumer, requests::describe_consumer_groups)
+            PollRequestKind::ClassicGroups(broker) => {
+                describe(broker, GroupProtocolKind::Classic, requests::describe_groups)
             }
-            PollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            PollKind::TopicConfigs => {
+            PollRequestKind::ConsumerGroups(broker) => {
+                describe(broker, GroupProtocolKind::Consumer, requests::describe_consumer_groups)
+            }
+            PollRequestKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
+            PollRequestKind::TopicConfigs => {
                 // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
                 let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
                 let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
@@ -65,45 +69,45 @@ impl Poller {
                 topics.truncate(DETAILS_MAX);
                 (!topics.is_empty()).then(|| (self.any_broker(), requests::describe_topic_configs(&topics), Vec::new()))
             }
-            PollKind::BrokerConfigs => {
+            PollRequestKind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
                 alone(RequestTarget::Broker(broker), requests::describe_broker_configs(broker))
             }
-            PollKind::LogDirs(broker) => {
+            PollRequestKind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
                 let partitions = (!all).then(|| self.hosted_partitions(broker));
                 alone(RequestTarget::Broker(broker), requests::describe_log_dirs(partitions))
             }
-            PollKind::Reassignments => alone(self.any_broker(), requests::list_reassignments()),
+            PollRequestKind::Reassignments => alone(self.any_broker(), requests::list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
         }
     }
 
     /// [`Poller::build_request`] for what only one screen shows.
-    fn build_detail_request(&self, kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    fn build_detail_request(&self, kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         match kind {
-            PollKind::Transactions(broker) => {
+            PollRequestKind::Transactions(broker) => {
                 let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
                 let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::list_transactions(), Vec::new()))
             }
-            PollKind::TransactionDetails(broker) => {
+            PollRequestKind::TransactionDetails(broker) => {
                 let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
                 let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
                 let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
                 let request = (!open.is_empty()).then(|| requests::describe_transactions(&open))?;
                 Some((RequestTarget::Broker(broker), request, Vec::new()))
             }
-            PollKind::Producers => {
+            PollRequestKind::Producers => {
                 let id = self.scope.detail?;
                 let topic = self.remote.image.topics.get(&id.topic)?;
                 let leader = topic.partitions.get(&id.partition)?.leader?;
-                let is_responding = !self.silent.contains_key(&leader);
+                let is_responding = !self.unresponsive.contains_key(&leader);
                 is_responding.then(|| {
                     (RequestTarget::Broker(leader), requests::describe_producers(&topic.name, id.partition), Vec::new())
                 })
             }
-            PollKind::EligibleLeaders => {
+            PollRequestKind::EligibleLeaders => {
                 let topics = self.under_replicated_topics();
                 (!topics.is_empty())
                     .then(|| (self.any_broker(), requests::describe_topic_partitions(&topics), Vec::new()))

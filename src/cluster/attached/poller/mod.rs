@@ -8,26 +8,26 @@
 mod build;
 mod poll_kind;
 
-use super::budget::RequestBudget;
-use super::remote_state::{GroupKind, RemoteState};
+use super::budget::RequestRateLimiter;
+use super::remote_state::{GroupProtocolKind, RemoteState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
-use kafkarium_command::Predicate;
+use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_net::address::Address;
+use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::wall_ms;
-use kafkarium_observer::view::DataKind;
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use poll_kind::PollKind;
+use poll_kind::PollRequestKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// This many brokers answer within the first second, even with the smallest budget.
 pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
-/// After this long without an answer a broker counts as silent, in milliseconds: several times as long as answers take, within these bounds.
+/// The bounds of the timeout after which a broker counts as unresponsive, in milliseconds.
 const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
-/// ... this many times as long.
+/// The timeout is this multiple of the slowest recent response time.
 const TIMEOUT_FACTOR: u64 = 4;
 /// Pause before a broker is asked again that has just failed, and one that is silent, in milliseconds.
 const SUSPECT_PROBE_MS: u64 = 100;
@@ -54,12 +54,12 @@ const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// At most this many groups, transactional ids and topics are described.
 const DETAILS_MAX: usize = 100;
 
-/// A statement that a caller waits for, judged by later responses only.
+/// A predicate that a caller waits for. Only later responses decide it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct WatchedPredicate {
-    /// Unique among all claims.
+    /// Unique among all watched predicates.
     pub(super) id: u64,
-    pub(super) predicate: Predicate,
+    pub(super) predicate: ClusterPredicate,
 }
 
 /// The data in view.
@@ -81,23 +81,23 @@ pub(super) struct PollScope {
     pub(super) topics: Vec<String>,
     /// The quorum is in view.
     pub(super) quorum: bool,
-    /// Statements that callers wait for: their data is requested again, and as often as changing data.
+    /// Predicates that callers wait for: their data is requested again, and as often as changing data.
     pub(super) predicates: Vec<WatchedPredicate>,
 }
 
 /// Why a broker does not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BrokerSilence {
+pub(super) struct UnresponsiveBroker {
     pub(super) error: RequestError,
     pub(super) since_ms: u64,
     /// When it answered last.
     pub(super) last_response_ms: Option<u64>,
 }
 
-/// A request under way.
+/// A poll request that waits for its response.
 struct InFlightPoll {
     at_ms: u64,
-    kind: PollKind,
+    kind: PollRequestKind,
     to: RequestTarget,
     groups: Vec<Arc<str>>,
     is_full: bool,
@@ -109,9 +109,9 @@ struct InFlightPoll {
 pub(super) struct Poller {
     pub(super) remote: RemoteState,
     scope: PollScope,
-    budget: RequestBudget,
+    budget: RequestRateLimiter,
     /// When each was asked last.
-    last_sent_ms: BTreeMap<PollKind, u64>,
+    last_sent_ms: BTreeMap<PollRequestKind, u64>,
     in_flight: BTreeMap<u64, InFlightPoll>,
     last_request_id: u64,
     /// Requests that this cluster does not support.
@@ -123,26 +123,26 @@ pub(super) struct Poller {
     /// Brokers that failed once since they answered last.
     suspect: BTreeSet<BrokerId>,
     /// Brokers that do not answer.
-    pub(super) silent: BTreeMap<BrokerId, BrokerSilence>,
+    pub(super) unresponsive: BTreeMap<BrokerId, UnresponsiveBroker>,
     /// Brokers that answer, and when they did last.
     pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
     pub(super) bootstrap_error: Option<RequestError>,
     /// How many requests were sent.
-    pub(super) sent: u64,
-    /// How long answers take at the most, of late, in milliseconds.
+    pub(super) request_count: u64,
+    /// The slowest recent response time, in milliseconds.
     slowest_ms: u64,
     fast_poll_until_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
 impl Poller {
-    /// A new survey with a budget of requests per second.
+    /// A poller with a budget of requests per second.
     pub(super) fn new(per_second: u32) -> Poller {
         Poller {
             remote: RemoteState::default(),
             scope: PollScope::default(),
-            budget: RequestBudget::new(per_second),
+            budget: RequestRateLimiter::new(per_second),
             last_sent_ms: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             last_request_id: 0,
@@ -150,10 +150,10 @@ impl Poller {
             group_cursors: BTreeMap::new(),
             one_group_at_a_time: false,
             suspect: BTreeSet::new(),
-            silent: BTreeMap::new(),
+            unresponsive: BTreeMap::new(),
             responding: BTreeMap::new(),
             bootstrap_error: None,
-            sent: 0,
+            request_count: 0,
             slowest_ms: TIMEOUT_MS.1 / TIMEOUT_FACTOR,
             fast_poll_until_ms: FAST_POLL_WINDOW_MS,
             addresses: Vec::new(),
@@ -166,34 +166,45 @@ impl Poller {
             return;
         }
         let (before, now) = (&self.scope, &scope);
-        let mut fresh: Vec<fn(&PollKind) -> bool> = Vec::new();
+        let mut fresh: Vec<fn(&PollRequestKind) -> bool> = Vec::new();
         let has_new =
             |now: &[Arc<str>], before: &[Arc<str>]| now.iter().any(|name| before.binary_search(name).is_err());
         if has_new(now.groups.as_deref().unwrap_or(&[]), before.groups.as_deref().unwrap_or(&[])) {
             fresh.push(|kind| {
-                matches!(kind, PollKind::ClassicGroups(_) | PollKind::ConsumerGroups(_) | PollKind::CommittedOffsets(_))
+                matches!(
+                    kind,
+                    PollRequestKind::ClassicGroups(_)
+                        | PollRequestKind::ConsumerGroups(_)
+                        | PollRequestKind::CommittedOffsets(_)
+                )
             });
         }
         if now.groups.is_some() && before.groups.is_none() {
-            fresh.push(|kind| matches!(kind, PollKind::Groups(_)));
+            fresh.push(|kind| matches!(kind, PollRequestKind::Groups(_)));
         }
         if now.transactions && !before.transactions {
-            fresh.push(|kind| matches!(kind, PollKind::Transactions(_) | PollKind::TransactionDetails(_)));
+            fresh
+                .push(|kind| matches!(kind, PollRequestKind::Transactions(_) | PollRequestKind::TransactionDetails(_)));
         }
         let is_new_topic =
             |id: &PartitionId| before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err();
         if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
-            fresh.push(|kind| matches!(kind, PollKind::TopicConfigs));
+            fresh.push(|kind| matches!(kind, PollRequestKind::TopicConfigs));
         }
         if now.detail != before.detail {
-            fresh.push(|kind| matches!(kind, PollKind::Producers));
+            fresh.push(|kind| matches!(kind, PollRequestKind::Producers));
         }
         if now.quorum && !before.quorum {
-            fresh.push(|kind| matches!(kind, PollKind::Quorum));
+            fresh.push(|kind| matches!(kind, PollRequestKind::Quorum));
         }
         if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
             fresh.push(|kind| {
-                matches!(kind, PollKind::HighWatermarks(_) | PollKind::EndOffsets(_) | PollKind::StartOffsets(_))
+                matches!(
+                    kind,
+                    PollRequestKind::HighWatermarks(_)
+                        | PollRequestKind::EndOffsets(_)
+                        | PollRequestKind::StartOffsets(_)
+                )
             });
         }
         // Leaders of partitions that a group reads, and whose end was not requested.
@@ -202,20 +213,20 @@ impl Poller {
         let known = before.predicates.iter().map(|watched| watched.id).max();
         let predicates: Vec<&WatchedPredicate> =
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
-        let is_fresh = |kind: &PollKind| {
+        let is_fresh = |kind: &PollRequestKind| {
             fresh.iter().any(|is_fresh| is_fresh(kind))
-                || matches!(kind, PollKind::HighWatermarks(broker) if leaders.contains(broker))
-                || predicates.iter().any(|watched| self.decides(*kind, &watched.predicate))
+                || matches!(kind, PollRequestKind::HighWatermarks(broker) if leaders.contains(broker))
+                || predicates.iter().any(|watched| self.affects_predicate(*kind, &watched.predicate))
         };
-        let fresh: Vec<PollKind> = self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
+        let fresh: Vec<PollRequestKind> = self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
         fresh.iter().for_each(|kind| _ = self.last_sent_ms.remove(kind));
-        // Requests under way were sent before the data came into view.
+        // Requests in flight were sent before the data came into view.
         self.in_flight.values_mut().for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
         self.scope = scope;
     }
 
-    /// Whether the response to a question decides a statement. Only the brokers that it concerns are asked.
-    fn decides(&self, kind: PollKind, predicate: &Predicate) -> bool {
+    /// Whether the response to a poll affects a predicate. Only the brokers that the predicate concerns are polled.
+    fn affects_predicate(&self, kind: PollRequestKind, predicate: &ClusterPredicate) -> bool {
         let hosts = |broker: BrokerId| {
             let named = predicate
                 .partition()
@@ -226,32 +237,32 @@ impl Poller {
             let coordinator = predicate.group().and_then(|name| self.remote.coordinator(name));
             coordinator.is_none_or(|coordinator| coordinator == broker)
         };
-        kind.decides(predicate)
+        kind.affects_predicate(predicate)
             && match kind {
                 // With very many partitions, those in view are enough.
-                PollKind::Metadata => {
+                PollRequestKind::Metadata => {
                     predicate.partition().is_none() || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
                 }
                 // With very many brokers, the metadata shows which are alive.
-                PollKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
-                PollKind::HighWatermarks(broker) | PollKind::EndOffsets(broker) | PollKind::StartOffsets(broker) => {
-                    hosts(broker)
-                }
-                PollKind::Groups(broker)
-                | PollKind::ClassicGroups(broker)
-                | PollKind::ConsumerGroups(broker)
-                | PollKind::CommittedOffsets(broker) => coordinates(broker),
+                PollRequestKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
+                PollRequestKind::HighWatermarks(broker)
+                | PollRequestKind::EndOffsets(broker)
+                | PollRequestKind::StartOffsets(broker) => hosts(broker),
+                PollRequestKind::Groups(broker)
+                | PollRequestKind::ClassicGroups(broker)
+                | PollRequestKind::ConsumerGroups(broker)
+                | PollRequestKind::CommittedOffsets(broker) => coordinates(broker),
                 _ => true,
             }
     }
 
-    /// Whether a caller waits for a statement that the response decides.
-    fn is_watched(&self, kind: PollKind) -> bool {
-        self.scope.predicates.iter().any(|watched| self.decides(kind, &watched.predicate))
+    /// Whether a caller waits for a predicate that depends on this poll.
+    fn is_watched(&self, kind: PollRequestKind) -> bool {
+        self.scope.predicates.iter().any(|watched| self.affects_predicate(kind, &watched.predicate))
     }
 
-    /// Whether a command may wait for the response to this question.
-    fn is_awaited(&self, kind: PollKind) -> bool {
+    /// Whether a command may wait for the response to this poll.
+    fn is_awaited(&self, kind: PollRequestKind) -> bool {
         kind.is_awaited() || self.is_watched(kind)
     }
 
@@ -267,8 +278,8 @@ impl Poller {
     }
 
     /// Whether every request for `scope` was answered once, except by silent brokers and for rarely requested data, such as sizes.
-    pub(super) fn is_settled(&self, scope: &PollScope) -> bool {
-        let is_pending = |kind: PollKind| {
+    pub(super) fn has_polled_scope(&self, scope: &PollScope) -> bool {
+        let is_pending = |kind: PollRequestKind| {
             !self.last_sent_ms.contains_key(&kind)
                 && !self.unsupported.contains(kind.name())
                 && self.is_awaited(kind)
@@ -278,10 +289,10 @@ impl Poller {
         self.scope == *scope
             && self.responding.keys().all(is_known)
             && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited(pending.kind))
-            && !self.schedule(0).into_iter().any(|(_, kind)| is_pending(kind))
+            && !self.due_times(0).into_iter().any(|(_, kind)| is_pending(kind))
     }
 
-    /// Whether no broker answers at the configured addresses, and no request is under way.
+    /// Whether no broker answers at the configured addresses, and no request is in flight.
     pub(super) fn is_unreachable(&self) -> bool {
         self.bootstrap_error.is_some() && self.in_flight.is_empty()
     }
@@ -289,11 +300,11 @@ impl Poller {
     /// Whether every broker that may coordinate groups has listed them since they are in view.
     pub(super) fn knows_groups(&self) -> bool {
         let is_known = |broker: &BrokerId| {
-            let kind = PollKind::Groups(*broker);
+            let kind = PollRequestKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
             !self.may_lead(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
         };
-        let is_refused = self.remote.unavailable.contains_key(&DataKind::Groups);
+        let is_refused = self.remote.unavailable.contains_key(&ClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
     }
 
@@ -302,8 +313,8 @@ impl Poller {
     }
 
     /// How often something is asked of every broker, in milliseconds.
-    fn per_broker_period_ms(&self, least_ms: u64) -> u64 {
-        least_ms.max(self.budget.cost_ms(self.remote.nodes.len()) * BROKER_BUDGET_DIVISOR)
+    fn per_broker_period_ms(&self, min_ms: u64) -> u64 {
+        min_ms.max(self.budget.cost_ms(self.remote.nodes.len()) * BROKER_BUDGET_DIVISOR)
     }
 
     /// Whether partitions move.
@@ -324,112 +335,120 @@ impl Poller {
     }
 
     /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
-    fn period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
+    fn period_ms(&self, kind: PollRequestKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
-        let is_seldom = period_ms > view_ms && kind != PollKind::Metadata;
-        if is_seldom && self.is_watched(kind) { self.per_broker_period_ms(view_ms).min(period_ms) } else { period_ms }
+        let is_infrequent = period_ms > view_ms && kind != PollRequestKind::Metadata;
+        if is_infrequent && self.is_watched(kind) {
+            self.per_broker_period_ms(view_ms).min(period_ms)
+        } else {
+            period_ms
+        }
     }
 
     /// The same while no caller waits for the response.
-    fn base_period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
+    fn base_period_ms(&self, kind: PollRequestKind, view_ms: u64) -> u64 {
         match kind {
             // Metadata of very many partitions costs the cluster something.
-            PollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
-            PollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
-            PollKind::Probe(_) => SILENT_PROBE_MS,
-            PollKind::MetadataInView => view_ms,
+            PollRequestKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
+            PollRequestKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            PollRequestKind::Probe(_) => SILENT_PROBE_MS,
+            PollRequestKind::MetadataInView => view_ms,
             // Offsets of very many partitions cost it something too.
-            PollKind::HighWatermarks(_) => {
+            PollRequestKind::HighWatermarks(_) => {
                 let count = self.scope.partitions.len().max(self.scope.ends.len());
                 view_ms * (count as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
-            PollKind::EndOffsets(_) => view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1),
-            PollKind::CommittedOffsets(broker)
+            PollRequestKind::EndOffsets(_) => {
+                view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
+            }
+            PollRequestKind::CommittedOffsets(broker)
                 if self.one_group_at_a_time && self.group_without_offsets(broker).is_some() =>
             {
                 NEXT_GROUP_MS
             }
-            PollKind::Quorum if self.scope.quorum => view_ms,
-            PollKind::ClassicGroups(_) | PollKind::ConsumerGroups(_) | PollKind::CommittedOffsets(_) => 2_000,
-            PollKind::TransactionDetails(_) | PollKind::Producers => 2_000,
+            PollRequestKind::Quorum if self.scope.quorum => view_ms,
+            PollRequestKind::ClassicGroups(_)
+            | PollRequestKind::ConsumerGroups(_)
+            | PollRequestKind::CommittedOffsets(_) => 2_000,
+            PollRequestKind::TransactionDetails(_) | PollRequestKind::Producers => 2_000,
             // The user follows the progress of a move.
-            PollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
-            PollKind::LogDirs(_) if self.is_reassigning() => self.per_broker_period_ms(REASSIGNMENT_POLL_MS),
-            PollKind::Groups(_) | PollKind::Transactions(_) => self.per_broker_period_ms(5_000),
-            PollKind::Quorum | PollKind::EligibleLeaders | PollKind::Reassignments => 5_000,
-            PollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
-            PollKind::StartOffsets(_) | PollKind::TopicConfigs => 30_000,
-            PollKind::BrokerConfigs => 60_000,
+            PollRequestKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
+            PollRequestKind::LogDirs(_) if self.is_reassigning() => self.per_broker_period_ms(REASSIGNMENT_POLL_MS),
+            PollRequestKind::Groups(_) | PollRequestKind::Transactions(_) => self.per_broker_period_ms(5_000),
+            PollRequestKind::Quorum | PollRequestKind::EligibleLeaders | PollRequestKind::Reassignments => 5_000,
+            PollRequestKind::LogDirs(_) => self.per_broker_period_ms(15_000),
+            PollRequestKind::StartOffsets(_) | PollRequestKind::TopicConfigs => 30_000,
+            PollRequestKind::BrokerConfigs => 60_000,
         }
     }
 
     /// Every kind of request with its due time, the longest overdue first.
-    fn schedule(&self, now_ms: u64) -> Vec<(u64, PollKind)> {
+    fn due_times(&self, now_ms: u64) -> Vec<(u64, PollRequestKind)> {
         let mut kinds = vec![
-            PollKind::Metadata,
-            PollKind::MetadataInView,
-            PollKind::Quorum,
-            PollKind::TopicConfigs,
-            PollKind::BrokerConfigs,
-            PollKind::Producers,
-            PollKind::EligibleLeaders,
-            PollKind::Reassignments,
+            PollRequestKind::Metadata,
+            PollRequestKind::MetadataInView,
+            PollRequestKind::Quorum,
+            PollRequestKind::TopicConfigs,
+            PollRequestKind::BrokerConfigs,
+            PollRequestKind::Producers,
+            PollRequestKind::EligibleLeaders,
+            PollRequestKind::Reassignments,
         ];
         let (view_ms, quiet_ms) = (self.view_period_ms(now_ms), self.per_broker_period_ms(IDLE_PROBE_MS));
         for broker in self.remote.nodes.keys().copied() {
-            if self.silent.contains_key(&broker) || self.suspect.contains(&broker) {
-                kinds.push(PollKind::Probe(broker));
+            if self.unresponsive.contains_key(&broker) || self.suspect.contains(&broker) {
+                kinds.push(PollRequestKind::Probe(broker));
                 continue;
             }
             // A broker that gets no other request is probed.
             let is_quiet =
                 self.responding.get(&broker).is_none_or(|last_response_ms| last_response_ms + quiet_ms < now_ms);
-            if is_quiet || self.is_watched(PollKind::Probe(broker)) {
-                kinds.push(PollKind::Probe(broker));
+            if is_quiet || self.is_watched(PollRequestKind::Probe(broker)) {
+                kinds.push(PollRequestKind::Probe(broker));
             }
             kinds.extend([
-                PollKind::HighWatermarks(broker),
-                PollKind::EndOffsets(broker),
-                PollKind::StartOffsets(broker),
-                PollKind::LogDirs(broker),
-                PollKind::Groups(broker),
-                PollKind::ClassicGroups(broker),
-                PollKind::ConsumerGroups(broker),
-                PollKind::CommittedOffsets(broker),
-                PollKind::Transactions(broker),
-                PollKind::TransactionDetails(broker),
+                PollRequestKind::HighWatermarks(broker),
+                PollRequestKind::EndOffsets(broker),
+                PollRequestKind::StartOffsets(broker),
+                PollRequestKind::LogDirs(broker),
+                PollRequestKind::Groups(broker),
+                PollRequestKind::ClassicGroups(broker),
+                PollRequestKind::ConsumerGroups(broker),
+                PollRequestKind::CommittedOffsets(broker),
+                PollRequestKind::Transactions(broker),
+                PollRequestKind::TransactionDetails(broker),
             ]);
         }
-        let is_free = |kind: &PollKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
-        let due = |kind: PollKind| {
+        let is_free = |kind: &PollRequestKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
+        let due = |kind: PollRequestKind| {
             (self.last_sent_ms.get(&kind).map_or(0, |at_ms| at_ms + self.period_ms(kind, view_ms)), kind)
         };
-        let mut due_polls: Vec<(u64, PollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
+        let mut due_polls: Vec<(u64, PollRequestKind)> = kinds.into_iter().filter(is_free).map(due).collect();
         due_polls.sort();
         due_polls
     }
 
     /// The partitions in view of which a broker has a replica, by topic.
     fn hosted_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
-        self.by_topic(self.scope.partitions.iter(), |state| state.replicas.contains(&broker))
+        self.partitions_by_topic(self.scope.partitions.iter(), |state| state.replicas.contains(&broker))
     }
 
     /// The partitions of which a broker is the leader, and whose end is needed.
     fn led_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
         let (shown, read) = (&self.scope.partitions, &self.scope.ends);
         let only_read = read.iter().filter(|id| shown.binary_search(id).is_err());
-        self.by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
+        self.partitions_by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
     }
 
-    fn by_topic<'a>(
+    fn partitions_by_topic<'a>(
         &self,
         ids: impl Iterator<Item = &'a PartitionId>,
-        is_there: impl Fn(&PartitionState) -> bool,
+        is_included: impl Fn(&PartitionState) -> bool,
     ) -> PartitionsByTopic<'_> {
         let mut found = PartitionsByTopic::new();
         for id in ids {
             let Some(topic) = self.remote.image.topics.get(&id.topic) else { continue };
-            if topic.partitions.get(&id.partition).is_some_and(&is_there) {
+            if topic.partitions.get(&id.partition).is_some_and(&is_included) {
                 found.entry(&topic.name).or_default().push(id.partition);
             }
         }
@@ -442,19 +461,18 @@ impl Poller {
         topic.is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
     }
 
-    /// Whether a request to a broker without failures is under way: any response shows that it is alive.
+    /// Whether a request to a broker without failures is in flight: any response shows that it is alive.
     fn awaits_response_from(&self, broker: BrokerId) -> bool {
         let has_request = self.in_flight.values().any(|pending| pending.to == RequestTarget::Broker(broker));
-        has_request && !self.suspect.contains(&broker) && !self.silent.contains_key(&broker)
+        has_request && !self.suspect.contains(&broker) && !self.unresponsive.contains_key(&broker)
     }
 
     /// The groups in view of a kind that a broker coordinates.
-    fn groups_in_view(&self, broker: BrokerId, is_of: impl Fn(GroupKind) -> bool) -> Vec<Arc<str>> {
+    fn groups_in_view(&self, broker: BrokerId, matches_kind: impl Fn(GroupProtocolKind) -> bool) -> Vec<Arc<str>> {
         let coordinated = self.remote.groups.get(&broker);
-        let names =
-            self.scope.groups.iter().flatten().filter(|name| {
-                coordinated.and_then(|groups| groups.get(&**name)).is_some_and(|group| is_of(group.kind))
-            });
+        let names = self.scope.groups.iter().flatten().filter(|name| {
+            coordinated.and_then(|groups| groups.get(&**name)).is_some_and(|group| matches_kind(group.kind))
+        });
         let mut names: Vec<Arc<str>> = names.cloned().collect();
         if names.len() > DETAILS_MAX {
             // Of more the next ones in turn.
@@ -470,10 +488,10 @@ impl Poller {
         let mut names = self.groups_in_view(broker, |_| true);
         let coordinated = self.remote.groups.get(&broker);
         let is_here = |name: &&Arc<str>| coordinated.is_some_and(|groups| groups.contains_key(&***name));
-        let beyond: Vec<&Arc<str>> = self.scope.offscreen_groups.iter().filter(is_here).collect();
-        let from = self.group_cursors.get(&broker).copied().unwrap_or(0).checked_rem(beyond.len()).unwrap_or(0);
-        let capacity = DETAILS_MAX.saturating_sub(names.len()).min(beyond.len());
-        names.extend(beyond.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)));
+        let offscreen: Vec<&Arc<str>> = self.scope.offscreen_groups.iter().filter(is_here).collect();
+        let from = self.group_cursors.get(&broker).copied().unwrap_or(0).checked_rem(offscreen.len()).unwrap_or(0);
+        let capacity = DETAILS_MAX.saturating_sub(names.len()).min(offscreen.len());
+        names.extend(offscreen.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)));
         names
     }
 
@@ -490,65 +508,69 @@ impl Poller {
 
     /// Another broker after each failure: a broker may forward a request to a controller that is gone, and wait.
     fn broker_after_failures(&self, failures: usize) -> RequestTarget {
-        let sure = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
-        let index = failures.checked_rem(sure().count()).unwrap_or(0);
-        sure().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
+        let healthy = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
+        let index = failures.checked_rem(healthy().count()).unwrap_or(0);
+        healthy().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
     }
 
-    /// Takes in a response.
+    /// Handles a response.
     fn on_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
         match (pending.kind, response) {
-            (PollKind::Metadata | PollKind::MetadataInView, Response::Metadata(response)) => {
+            (PollRequestKind::Metadata | PollRequestKind::MetadataInView, Response::Metadata(response)) => {
                 self.bootstrap_error = None;
                 let before = Arc::clone(&self.remote.image);
                 self.remote.on_metadata(now_ms, response, pending.is_full);
                 if !Arc::ptr_eq(&before, &self.remote.image) {
                     // Only the list of moves shows whether a replica is missing or being added.
-                    self.last_sent_ms.remove(&PollKind::Reassignments);
+                    self.last_sent_ms.remove(&PollRequestKind::Reassignments);
                 }
                 let address =
                     |(id, node): (&BrokerId, &super::remote_state::RemoteBroker)| (*id, node.host.clone(), node.port);
                 self.addresses = self.remote.nodes.iter().map(address).collect();
             }
-            (PollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
+            (PollRequestKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
             }
-            (PollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
+            (PollRequestKind::EndOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, LATEST), response);
             }
-            (PollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
+            (PollRequestKind::StartOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, EARLIEST), response);
             }
-            (PollKind::Quorum, Response::DescribeQuorum(response)) => {
+            (PollRequestKind::Quorum, Response::DescribeQuorum(response)) => {
                 self.remote.on_describe_quorum(now_ms, wall_ms(), response)
             }
-            (PollKind::Groups(broker), Response::ListGroups(response)) => self.remote.on_list_groups(broker, response),
-            (PollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
+            (PollRequestKind::Groups(broker), Response::ListGroups(response)) => {
+                self.remote.on_list_groups(broker, response)
+            }
+            (PollRequestKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
                 self.remote.on_describe_groups(now_ms, broker, response);
             }
-            (PollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
+            (PollRequestKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
                 self.remote.on_describe_consumer_groups(now_ms, broker, response);
             }
-            (PollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
+            (PollRequestKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
                 self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
             }
-            (PollKind::TopicConfigs | PollKind::BrokerConfigs, Response::DescribeConfigs(response)) => {
+            (PollRequestKind::TopicConfigs | PollRequestKind::BrokerConfigs, Response::DescribeConfigs(response)) => {
                 self.remote.on_describe_configs(response);
             }
-            (PollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
+            (PollRequestKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
                 self.remote.on_log_dirs(broker, response, pending.is_full);
             }
-            (PollKind::Transactions(broker), Response::ListTransactions(response)) => {
+            (PollRequestKind::Transactions(broker), Response::ListTransactions(response)) => {
                 self.remote.on_list_transactions(broker, response);
             }
-            (PollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
+            (PollRequestKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
                 self.remote.on_describe_transactions(broker, response);
             }
-            (PollKind::Producers, Response::DescribeProducers(response)) => self.remote.on_describe_producers(response),
-            (PollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
+            (PollRequestKind::Producers, Response::DescribeProducers(response)) => {
+                self.remote.on_describe_producers(response)
+            }
+            (PollRequestKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
                 self.remote.on_topic_partitions(response)
             }
-            (PollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
+            (PollRequestKind::Reassignments, Response::ListPartitionReassignments(response)) => {
                 self.remote.on_reassignments(response)
             }
             _ => {}
@@ -556,10 +578,10 @@ impl Poller {
     }
 
     /// Records that the cluster does not support a kind of request.
-    fn mark_unsupported(&mut self, kind: PollKind, reason: String) {
+    fn mark_unsupported(&mut self, kind: PollRequestKind, reason: String) {
         self.unsupported.insert(kind.name());
-        self.remote.is_zookeeper |= kind == PollKind::Quorum;
-        if let Some(part) = kind.view_part() {
+        self.remote.is_zookeeper |= kind == PollRequestKind::Quorum;
+        if let Some(part) = kind.data_kind() {
             self.remote.mark_unavailable(part, reason, "");
         }
     }
@@ -570,10 +592,10 @@ impl Poller {
 
     fn on_failure(&mut self, now_ms: u64, pending: &InFlightPoll, error: RequestError) {
         if error.kind == RequestErrorKind::UnsupportedApi {
-            // An answer all the same.
+            // The broker has responded nevertheless.
             return self.mark_unsupported(pending.kind, error.message);
         }
-        if let PollKind::CommittedOffsets(_) = pending.kind
+        if let PollRequestKind::CommittedOffsets(_) = pending.kind
             && !self.one_group_at_a_time
             && error.kind == RequestErrorKind::UnsupportedField
         {
@@ -583,14 +605,14 @@ impl Poller {
         if now_ms >= pending.at_ms + self.timeout_ms() {
             // Either the broker is gone, or the connection has become slower.
             self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
-            if pending.kind == PollKind::Quorum {
+            if pending.kind == PollRequestKind::Quorum {
                 self.remote.on_quorum_failure();
             }
         }
         let error = RequestError::new(error.kind, short_reason(&error.message));
         match pending.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
-                if let Some(silence) = self.silent.get_mut(&broker) {
+                if let Some(silence) = self.unresponsive.get_mut(&broker) {
                     silence.error = error;
                     return;
                 }
@@ -598,13 +620,16 @@ impl Poller {
                 if self.suspect.insert(broker) {
                     return;
                 }
-                if matches!(pending.kind, PollKind::Probe(_)) {
+                if matches!(pending.kind, PollRequestKind::Probe(_)) {
                     self.suspect.remove(&broker);
                     let last_response_ms = self.responding.remove(&broker);
-                    self.silent.insert(broker, BrokerSilence { error, since_ms: now_ms, last_response_ms });
+                    self.unresponsive.insert(broker, UnresponsiveBroker { error, since_ms: now_ms, last_response_ms });
                     // The new leaders are needed at once.
                     self.last_sent_ms.retain(|kind, _| {
-                        !matches!(kind, PollKind::Metadata | PollKind::Quorum | PollKind::MetadataInView)
+                        !matches!(
+                            kind,
+                            PollRequestKind::Metadata | PollRequestKind::Quorum | PollRequestKind::MetadataInView
+                        )
                     });
                 }
             }
@@ -615,7 +640,7 @@ impl Poller {
 
 /// A failure without the address before it and the system's number for it: `connection refused`.
 fn short_reason(reason: &str) -> String {
-    let is_address = |text: &str| text.contains(':') && text.parse::<Address>().is_ok();
+    let is_address = |text: &str| text.contains(':') && text.parse::<BrokerAddress>().is_ok();
     let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
     let message = after_address.unwrap_or(reason);
     let message = message.split(" (os error").next().unwrap_or(message);
@@ -630,7 +655,7 @@ fn short_reason(reason: &str) -> String {
 impl Client for Poller {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
-        for (due_ms, kind) in self.schedule(now_ms) {
+        for (due_ms, kind) in self.due_times(now_ms) {
             if due_ms > now_ms {
                 output.wake_at(due_ms);
                 break;
@@ -638,7 +663,7 @@ impl Client for Poller {
             if self.unsupported.contains(kind.name()) {
                 continue;
             }
-            if matches!(kind, PollKind::Probe(broker) if self.awaits_response_from(broker)) {
+            if matches!(kind, PollRequestKind::Probe(broker) if self.awaits_response_from(broker)) {
                 continue;
             }
             let Some((to, request, groups)) = self.build_request(kind) else { continue };
@@ -647,9 +672,9 @@ impl Client for Poller {
                 break;
             }
             self.last_request_id += 1;
-            self.sent += 1;
+            self.request_count += 1;
             let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
-            if let PollKind::CommittedOffsets(broker) = kind {
+            if let PollRequestKind::CommittedOffsets(broker) = kind {
                 let is_shown = |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
                 let shown = groups.iter().filter(is_shown).count();
                 // The turn is of those beyond the view, where there are any.
@@ -684,7 +709,7 @@ impl Client for Poller {
                 if let RequestTarget::Broker(broker) = pending.to {
                     self.suspect.remove(&broker);
                     let is_new = self.responding.insert(broker, now_ms).is_none();
-                    let was_silent = self.silent.remove(&broker).is_some();
+                    let was_silent = self.unresponsive.remove(&broker).is_some();
                     if is_new || was_silent {
                         // Any response shows that the broker is alive, even a refusal.
                         self.remote.updated_brokers.insert(broker);

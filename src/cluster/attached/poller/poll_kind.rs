@@ -2,14 +2,14 @@
 //!
 //! Not here: when and to which broker they are sent (`poller`).
 
-use kafkarium_command::Predicate;
+use kafkarium_command::ClusterPredicate;
 use kafkarium_command::predicate::{ClusterMetric, GroupMetric, PartitionMetric};
-use kafkarium_observer::view::DataKind;
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
 
 /// A kind of request that is repeated. In the order in which the first view needs them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum PollKind {
+pub(super) enum PollRequestKind {
     /// All topics.
     Metadata,
     /// The topics in view, where all are too many for each time.
@@ -34,99 +34,108 @@ pub(super) enum PollKind {
     EligibleLeaders,
 }
 
-impl PollKind {
+impl PollRequestKind {
     /// Its name, without the broker.
     pub(super) fn name(self) -> &'static str {
         match self {
-            PollKind::Metadata => "metadata",
-            PollKind::MetadataInView => "in view",
-            PollKind::Probe(_) => "probe",
-            PollKind::HighWatermarks(_) => "watermarks",
-            PollKind::EndOffsets(_) => "ends",
-            PollKind::StartOffsets(_) => "starts",
-            PollKind::Quorum => "quorum",
-            PollKind::Groups(_) => "groups",
-            PollKind::ClassicGroups(_) => "classic groups",
-            PollKind::ConsumerGroups(_) => "consumer groups",
-            PollKind::CommittedOffsets(_) => "committed",
-            PollKind::TopicConfigs => "topic settings",
-            PollKind::BrokerConfigs => "broker settings",
-            PollKind::LogDirs(_) => "log dirs",
-            PollKind::Transactions(_) => "transactions",
-            PollKind::TransactionDetails(_) => "transaction details",
-            PollKind::Producers => "producers",
-            PollKind::EligibleLeaders => "eligible",
-            PollKind::Reassignments => "moves",
+            PollRequestKind::Metadata => "metadata",
+            PollRequestKind::MetadataInView => "in view",
+            PollRequestKind::Probe(_) => "probe",
+            PollRequestKind::HighWatermarks(_) => "watermarks",
+            PollRequestKind::EndOffsets(_) => "ends",
+            PollRequestKind::StartOffsets(_) => "starts",
+            PollRequestKind::Quorum => "quorum",
+            PollRequestKind::Groups(_) => "groups",
+            PollRequestKind::ClassicGroups(_) => "classic groups",
+            PollRequestKind::ConsumerGroups(_) => "consumer groups",
+            PollRequestKind::CommittedOffsets(_) => "committed",
+            PollRequestKind::TopicConfigs => "topic settings",
+            PollRequestKind::BrokerConfigs => "broker settings",
+            PollRequestKind::LogDirs(_) => "log dirs",
+            PollRequestKind::Transactions(_) => "transactions",
+            PollRequestKind::TransactionDetails(_) => "transaction details",
+            PollRequestKind::Producers => "producers",
+            PollRequestKind::EligibleLeaders => "eligible",
+            PollRequestKind::Reassignments => "moves",
         }
     }
 
     /// The part of the view that is missing without a response; `None`: older clusters do not have it, or return it in another way.
-    pub(super) fn view_part(self) -> Option<DataKind> {
+    pub(super) fn data_kind(self) -> Option<ClusterDataKind> {
         Some(match self {
-            PollKind::HighWatermarks(_) | PollKind::StartOffsets(_) => DataKind::Offsets,
-            PollKind::EndOffsets(_) => DataKind::FollowerOffsets,
-            PollKind::Quorum => DataKind::Quorum,
-            PollKind::Groups(_) | PollKind::ClassicGroups(_) | PollKind::CommittedOffsets(_) => DataKind::Groups,
-            PollKind::TopicConfigs | PollKind::BrokerConfigs => DataKind::Settings,
-            PollKind::LogDirs(_) => DataKind::Sizes,
-            PollKind::Transactions(_) | PollKind::TransactionDetails(_) => DataKind::Transactions,
-            PollKind::Producers => DataKind::Producers,
-            PollKind::Reassignments => DataKind::Reassignments,
-            PollKind::Metadata
-            | PollKind::MetadataInView
-            | PollKind::Probe(_)
-            | PollKind::ConsumerGroups(_)
-            | PollKind::EligibleLeaders => return None,
+            PollRequestKind::HighWatermarks(_) | PollRequestKind::StartOffsets(_) => ClusterDataKind::Offsets,
+            PollRequestKind::EndOffsets(_) => ClusterDataKind::FollowerOffsets,
+            PollRequestKind::Quorum => ClusterDataKind::Quorum,
+            PollRequestKind::Groups(_) | PollRequestKind::ClassicGroups(_) | PollRequestKind::CommittedOffsets(_) => {
+                ClusterDataKind::Groups
+            }
+            PollRequestKind::TopicConfigs | PollRequestKind::BrokerConfigs => ClusterDataKind::Settings,
+            PollRequestKind::LogDirs(_) => ClusterDataKind::Sizes,
+            PollRequestKind::Transactions(_) | PollRequestKind::TransactionDetails(_) => ClusterDataKind::Transactions,
+            PollRequestKind::Producers => ClusterDataKind::Producers,
+            PollRequestKind::Reassignments => ClusterDataKind::Reassignments,
+            PollRequestKind::Metadata
+            | PollRequestKind::MetadataInView
+            | PollRequestKind::Probe(_)
+            | PollRequestKind::ConsumerGroups(_)
+            | PollRequestKind::EligibleLeaders => return None,
         })
     }
 
-    /// Whether every command that reads the view waits for the response to this question.
+    /// Whether every command that reads the view waits for the response to this poll.
     pub(super) fn is_awaited(self) -> bool {
-        let is_seldom = matches!(self, PollKind::StartOffsets(_) | PollKind::LogDirs(_) | PollKind::BrokerConfigs);
-        !is_seldom && !matches!(self, PollKind::Probe(_) | PollKind::EligibleLeaders | PollKind::Reassignments)
+        let is_infrequent = matches!(
+            self,
+            PollRequestKind::StartOffsets(_) | PollRequestKind::LogDirs(_) | PollRequestKind::BrokerConfigs
+        );
+        !is_infrequent
+            && !matches!(
+                self,
+                PollRequestKind::Probe(_) | PollRequestKind::EligibleLeaders | PollRequestKind::Reassignments
+            )
     }
 
-    /// Whether the response decides a statement. Leaders and live brokers decide most of them.
-    pub(super) fn decides(self, predicate: &Predicate) -> bool {
-        let measure = match predicate {
-            Predicate::Measure { measure, .. } => Some(*measure),
+    /// Whether the response affects a predicate. Leaders and live brokers decide most of them.
+    pub(super) fn affects_predicate(self, predicate: &ClusterPredicate) -> bool {
+        let metric = match predicate {
+            ClusterPredicate::PartitionMetric { metric, .. } => Some(*metric),
             _ => None,
         };
         let count = match predicate {
-            Predicate::Count { count, .. } => Some(*count),
+            ClusterPredicate::ClusterMetric { count, .. } => Some(*count),
             _ => None,
         };
         match self {
-            PollKind::Metadata | PollKind::MetadataInView => {
+            PollRequestKind::Metadata | PollRequestKind::MetadataInView => {
                 predicate.partition().is_some()
-                    || matches!(predicate, Predicate::Controller { .. })
+                    || matches!(predicate, ClusterPredicate::Controller { .. })
                     || matches!(
                         count,
                         Some(ClusterMetric::Alive | ClusterMetric::UnderReplicated | ClusterMetric::Leaderless)
                     )
             }
-            PollKind::Probe(_) => count == Some(ClusterMetric::Alive),
-            PollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
-            PollKind::Quorum => {
-                matches!(predicate, Predicate::Controller { .. }) || count == Some(ClusterMetric::QuorumEpoch)
+            PollRequestKind::Probe(_) => count == Some(ClusterMetric::Alive),
+            PollRequestKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
+            PollRequestKind::Quorum => {
+                matches!(predicate, ClusterPredicate::Controller { .. }) || count == Some(ClusterMetric::QuorumEpoch)
             }
-            PollKind::HighWatermarks(_) => {
-                measure.is_some_and(|measure| measure != PartitionMetric::LeaderEpoch)
-                    || matches!(predicate, Predicate::Group { measure: GroupMetric::Lag, .. })
+            PollRequestKind::HighWatermarks(_) => {
+                metric.is_some_and(|metric| metric != PartitionMetric::LeaderEpoch)
+                    || matches!(predicate, ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, .. })
             }
-            PollKind::EndOffsets(_) => measure == Some(PartitionMetric::LogEndOffset),
-            PollKind::StartOffsets(_) => measure == Some(PartitionMetric::LogStartOffset),
-            PollKind::Groups(_)
-            | PollKind::ClassicGroups(_)
-            | PollKind::ConsumerGroups(_)
-            | PollKind::CommittedOffsets(_) => predicate.group().is_some(),
-            PollKind::TopicConfigs
-            | PollKind::BrokerConfigs
-            | PollKind::LogDirs(_)
-            | PollKind::Transactions(_)
-            | PollKind::TransactionDetails(_)
-            | PollKind::Producers
-            | PollKind::EligibleLeaders => false,
+            PollRequestKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
+            PollRequestKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
+            PollRequestKind::Groups(_)
+            | PollRequestKind::ClassicGroups(_)
+            | PollRequestKind::ConsumerGroups(_)
+            | PollRequestKind::CommittedOffsets(_) => predicate.group().is_some(),
+            PollRequestKind::TopicConfigs
+            | PollRequestKind::BrokerConfigs
+            | PollRequestKind::LogDirs(_)
+            | PollRequestKind::Transactions(_)
+            | PollRequestKind::TransactionDetails(_)
+            | PollRequestKind::Producers
+            | PollRequestKind::EligibleLeaders => false,
         }
     }
 }

@@ -4,11 +4,11 @@ use super::super::requests::TOPIC_RESOURCE;
 use super::RemoteState;
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
-use kafkarium_admin::rights::{AccessRight, Resource};
+use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_observer::view::{DataKind, SettingSource, TopicSetting};
+use kafkarium_observer::view::{ClusterDataKind, SettingSource, TopicSetting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -23,7 +23,7 @@ const UNKNOWN_NAMES_MAX: usize = 1_000;
 /// How many replicas have to be in sync for a write.
 pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 
-/// A name that is not in our table, for as long as the program runs.
+/// Interns the name of a setting that is not in our table, for the lifetime of the process.
 fn intern_name(name: &str) -> Option<&'static str> {
     static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,7 +61,7 @@ fn topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> 
 }
 
 impl RemoteState {
-    /// Takes settings of topics and brokers in.
+    /// Stores the settings of topics and brokers.
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         for result in &response.results {
             let is_topic = result.resource_type == TOPIC_RESOURCE;
@@ -73,9 +73,12 @@ impl RemoteState {
             let is_deleted = is_topic && !self.image.topic_ids.contains_key(result.resource_name.as_str());
             let right = || {
                 let name = result.resource_name.to_string();
-                AccessRight::new("DescribeConfigs", if is_topic { Resource::Topic(name) } else { Resource::Cluster })
+                RequiredAcl::new(
+                    "DescribeConfigs",
+                    if is_topic { ProtectedResource::Topic(name) } else { ProtectedResource::Cluster },
+                )
             };
-            if is_deleted || !self.check_right(DataKind::Settings, result.error_code, right, remedy) {
+            if is_deleted || !self.check_authorization(ClusterDataKind::Settings, result.error_code, right, remedy) {
                 continue;
             }
             if is_topic { self.update_topic_configs(result) } else { self.update_broker_configs(result) }

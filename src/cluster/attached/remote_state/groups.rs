@@ -9,15 +9,17 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
-use kafkarium_admin::rights::{AccessRight, Resource};
-use kafkarium_engine::group::classic::{GroupState, Rebalance};
+use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
+use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceInfo};
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::consumer::record::MemberState;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_engine::group::snapshot::{ConsumerSnapshot, GroupSnapshot, MemberProgress, MemberSnapshot};
+use kafkarium_engine::group::snapshot::{
+    ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation,
+};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::observation::pseudo_partition_of;
-use kafkarium_observer::view::{DataKind, OTHER_KINDS};
+use kafkarium_observer::observation::pseudo_partition;
+use kafkarium_observer::view::{ClusterDataKind, NON_CONSUMER_GROUP_TYPES};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -27,8 +29,8 @@ use std::sync::Arc;
 const UNKNOWN_GENERATION: i32 = -1;
 /// How many rebalances are remembered of each group.
 const REBALANCES_MAX: usize = 16;
-/// What would show a group.
-const REMEDY: &str = "Describe on the groups shows them";
+/// The hint about the ACL that makes groups visible.
+const PERMISSION_HINT: &str = "Describe on the groups shows them";
 /// The protocol type whose assignments can be read.
 const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 /// The state of a group that does not exist, as older brokers say.
@@ -36,34 +38,34 @@ const DEAD: &str = "Dead";
 
 /// Which request describes a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupKind {
+pub(crate) enum GroupProtocolKind {
     /// DescribeGroups.
     Classic,
     /// ConsumerGroupDescribe (KIP-848).
     Consumer,
-    /// Share and streams groups: nothing that is spoken here.
+    /// Share and streams groups: they are not described here.
     Other,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RemoteGroup {
     pub(crate) snapshot: GroupSnapshot,
-    pub(crate) kind: GroupKind,
+    pub(crate) kind: GroupProtocolKind,
     /// When it was described last.
     pub(crate) described_ms: Option<u64>,
-    /// ... and when before its newest rebalance.
+    /// When it was last described before its newest rebalance.
     pub(crate) before_rebalance_ms: Option<u64>,
     /// When its committed offsets were last received.
     pub(crate) offsets_ms: Option<u64>,
 }
 
 /// The states of a classic group, and of the newer protocol those that are nearest.
-fn parse_group_state(name: &str) -> GroupState {
+fn parse_group_state(name: &str) -> ClassicGroupState {
     match name {
-        "PreparingRebalance" | "Assigning" => GroupState::PreparingRebalance,
-        "CompletingRebalance" | "Reconciling" => GroupState::CompletingRebalance,
-        "Stable" => GroupState::Stable,
-        _ => GroupState::Empty,
+        "PreparingRebalance" | "Assigning" => ClassicGroupState::PreparingRebalance,
+        "CompletingRebalance" | "Reconciling" => ClassicGroupState::CompletingRebalance,
+        "Stable" => ClassicGroupState::Stable,
+        _ => ClassicGroupState::Empty,
     }
 }
 
@@ -79,8 +81,8 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
 fn new_group(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     GroupSnapshot {
         group: Arc::clone(name),
-        partition: pseudo_partition_of(broker),
-        state: GroupState::Empty,
+        partition: pseudo_partition(broker),
+        state: ClassicGroupState::Empty,
         state_ends_at: None,
         consumer: None,
         protocol_type: None,
@@ -93,12 +95,12 @@ fn new_group(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     }
 }
 
-fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) -> MemberSnapshot {
+fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) -> GroupMemberSnapshot {
     let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
     let mut subscribes: Vec<Arc<str>> =
         subscribes.into_iter().flat_map(|reported| reported.topics).map(|topic| Arc::from(topic.as_str())).collect();
     subscribes.sort();
-    MemberSnapshot {
+    GroupMemberSnapshot {
         member: Arc::from(reported.member_id.as_str()),
         instance: reported.group_instance_id.as_ref().map(|id| Arc::from(id.as_str())),
         client_id: Arc::from(reported.client_id.as_str()),
@@ -117,7 +119,7 @@ fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) 
     }
 }
 
-fn consumer_member(reported: &newer::Member) -> MemberSnapshot {
+fn consumer_member(reported: &newer::Member) -> GroupMemberSnapshot {
     let partitions_of = |assignment: &newer::Assignment| -> Vec<(String, i32)> {
         let of = |topic: &newer::TopicPartitions| {
             let name = topic.topic_name.0.to_string();
@@ -135,7 +137,7 @@ fn consumer_member(reported: &newer::Member) -> MemberSnapshot {
     };
     let topics = reported.subscribed_topic_names.iter().map(|topic| Arc::from(topic.0.as_str()));
     let regex = reported.subscribed_topic_regex.as_ref().map(|regex| Arc::from(regex.as_str()));
-    MemberSnapshot {
+    GroupMemberSnapshot {
         member: Arc::from(reported.member_id.as_str()),
         instance: reported.instance_id.as_ref().map(|id| Arc::from(id.as_str())),
         client_id: Arc::from(reported.client_id.as_str()),
@@ -147,7 +149,7 @@ fn consumer_member(reported: &newer::Member) -> MemberSnapshot {
         owns,
         tasks: Vec::new(),
         // The member type of the newer protocol's own description: 0 speaks the classic one.
-        progress: Some(MemberProgress {
+        progress: Some(MemberReconciliation {
             epoch: reported.member_epoch,
             state,
             pending_revocation,
@@ -159,8 +161,9 @@ fn consumer_member(reported: &newer::Member) -> MemberSnapshot {
 
 /// The cause of a rebalance between two responses: members that joined or left; `None`: the assignment is the same.
 fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<String> {
-    let has =
-        |group: &GroupSnapshot, member: &MemberSnapshot| group.members.iter().any(|one| one.member == member.member);
+    let has = |group: &GroupSnapshot, member: &GroupMemberSnapshot| {
+        group.members.iter().any(|one| one.member == member.member)
+    };
     let joined: Vec<&str> =
         after.members.iter().filter(|member| !has(before, member)).map(|member| &*member.client_id).collect();
     let left: Vec<&str> =
@@ -174,36 +177,41 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
     if !moved.is_empty() {
         return Some(moved.join(", "));
     }
-    let reads = |member: &MemberSnapshot| (Arc::clone(&member.member), member.owns.clone());
+    let reads = |member: &GroupMemberSnapshot| (Arc::clone(&member.member), member.owns.clone());
     let is_same = before.members.iter().map(reads).eq(after.members.iter().map(reads));
     (!is_same).then(|| "the group has rebalanced".to_owned())
 }
 
 impl RemoteState {
     /// Records an error about a group. Returns true if there is none.
-    fn check_group(&mut self, name: &str, code: i16) -> bool {
+    fn check_group_error(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
             // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
-            return self.check_error(DataKind::Groups, code, "Describe on the topics that they read shows them");
+            return self.check_error(ClusterDataKind::Groups, code, "Describe on the topics that they read shows them");
         }
-        let right = || AccessRight::new("Describe", Resource::Group(name.to_owned()));
-        self.check_right(DataKind::Groups, code, right, REMEDY)
+        let right = || RequiredAcl::new("Describe", ProtectedResource::Group(name.to_owned()));
+        self.check_authorization(ClusterDataKind::Groups, code, right, PERMISSION_HINT)
     }
 
-    /// Takes in which groups a broker coordinates.
+    /// Stores which groups a broker coordinates.
     pub(crate) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
-        if !self.check_right(DataKind::Groups, response.error_code, describe_cluster_right, REMEDY) {
+        if !self.check_authorization(
+            ClusterDataKind::Groups,
+            response.error_code,
+            describe_cluster_right,
+            PERMISSION_HINT,
+        ) {
             return;
         }
-        self.mark_available(DataKind::Groups);
+        self.mark_available(ClusterDataKind::Groups);
         self.updated_brokers.insert(broker);
         let mut reported = BTreeMap::new();
         for listed in &response.groups {
             let name: Arc<str> = Arc::from(listed.group_id.as_str());
             let kind = match listed.group_type.as_str() {
-                "consumer" => GroupKind::Consumer,
-                kind if OTHER_KINDS.contains(&kind) => GroupKind::Other,
-                _ => GroupKind::Classic,
+                "consumer" => GroupProtocolKind::Consumer,
+                kind if NON_CONSUMER_GROUP_TYPES.contains(&kind) => GroupProtocolKind::Other,
+                _ => GroupProtocolKind::Classic,
             };
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
@@ -214,7 +222,7 @@ impl RemoteState {
                 before_rebalance_ms: None,
                 offsets_ms: None,
             });
-            group.snapshot.partition = pseudo_partition_of(broker);
+            group.snapshot.partition = pseudo_partition(broker);
             if !listed.group_state.is_empty() {
                 group.snapshot.state = parse_group_state(&listed.group_state);
                 if let Some(consumer) = &mut group.snapshot.consumer {
@@ -225,7 +233,7 @@ impl RemoteState {
             if !listed.group_type.is_empty() {
                 group.kind = kind;
             }
-            if kind == GroupKind::Other {
+            if kind == GroupProtocolKind::Other {
                 group.snapshot.protocol_type = Some(Arc::from(listed.group_type.as_str()));
             }
             reported.insert(name, group);
@@ -233,7 +241,7 @@ impl RemoteState {
         self.groups.insert(broker, reported);
     }
 
-    /// Takes in descriptions of classic groups.
+    /// Stores descriptions of classic groups.
     pub(crate) fn on_describe_groups(&mut self, now_ms: u64, broker: BrokerId, response: &DescribeGroupsResponse) {
         for reported in &response.groups {
             let name = reported.group_id.0.as_str();
@@ -241,11 +249,11 @@ impl RemoteState {
                 || reported.error_code == 0 && reported.group_state.as_str() == DEAD;
             if is_missing {
                 if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) {
-                    group.kind = GroupKind::Consumer;
+                    group.kind = GroupProtocolKind::Consumer;
                 }
                 continue;
             }
-            if !self.check_group(name, reported.error_code) {
+            if !self.check_group_error(name, reported.error_code) {
                 continue;
             }
             let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
@@ -262,7 +270,7 @@ impl RemoteState {
         }
     }
 
-    /// Takes in descriptions of groups of the newer protocol.
+    /// Stores descriptions of groups of the newer protocol.
     pub(crate) fn on_describe_consumer_groups(
         &mut self,
         now_ms: u64,
@@ -271,14 +279,14 @@ impl RemoteState {
     ) {
         for reported in &response.groups {
             if ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
-                || !self.check_group(reported.group_id.as_str(), reported.error_code)
+                || !self.check_group_error(reported.group_id.as_str(), reported.error_code)
             {
                 continue;
             }
             let members = reported.members.iter().map(consumer_member).collect();
             self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| GroupSnapshot {
                 state: parse_group_state(&reported.group_state),
-                consumer: Some(ConsumerSnapshot {
+                consumer: Some(ConsumerGroupSnapshot {
                     state: parse_consumer_state(&reported.group_state),
                     epoch: reported.group_epoch,
                     target_epoch: reported.assignment_epoch,
@@ -292,7 +300,7 @@ impl RemoteState {
         }
     }
 
-    /// Takes in generations of classic groups, which only members receive.
+    /// Stores generations of classic groups, which only members receive.
     pub(crate) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
         for (broker, groups) in &mut self.groups {
             for (name, group) in groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none()) {
@@ -317,9 +325,13 @@ impl RemoteState {
         if group.described_ms.is_some()
             && let Some(cause) = rebalance_cause(&before, &after)
         {
-            after.rebalances.push(Rebalance { at: Instant::from_millis(now_ms), generation: before.generation, cause });
-            let beyond = after.rebalances.len().saturating_sub(REBALANCES_MAX);
-            after.rebalances.drain(..beyond);
+            after.rebalances.push(RebalanceInfo {
+                at: Instant::from_millis(now_ms),
+                generation: before.generation,
+                cause,
+            });
+            let excess = after.rebalances.len().saturating_sub(REBALANCES_MAX);
+            after.rebalances.drain(..excess);
             group.before_rebalance_ms = group.described_ms;
         }
         group.snapshot = after;
@@ -347,7 +359,7 @@ impl RemoteState {
         for group in &response.groups {
             // The group is gone, or another request returns the offsets of its kind.
             let is_missing = ErrorCode::from_code(group.error_code) == ErrorCode::GroupIdNotFound;
-            if is_missing || !self.check_group(group.group_id.as_str(), group.error_code) {
+            if is_missing || !self.check_group_error(group.group_id.as_str(), group.error_code) {
                 continue;
             }
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
@@ -363,7 +375,7 @@ impl RemoteState {
             ));
         }
         if let ([name], true) = (requested, response.groups.is_empty())
-            && self.check_group(name, response.error_code)
+            && self.check_group_error(name, response.error_code)
         {
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
                 let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);

@@ -11,21 +11,21 @@ mod quorum;
 mod transactions;
 
 pub(super) use configs::MIN_ISR;
-pub(super) use groups::GroupKind;
+pub(super) use groups::GroupProtocolKind;
 pub(super) use quorum::RemoteQuorum;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
 use groups::RemoteGroup;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{self as m, MetadataResponse};
-use kafkarium_admin::rights::{AccessRight, Resource, is_authorization_error};
+use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl, is_authorization_error};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{ProducerDetail, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
 use kafkarium_engine::txn::snapshot::TransactionSnapshot;
 use kafkarium_observer::observation::DiskUsage;
-use kafkarium_observer::view::{DataKind, MissingData, TopicSetting};
+use kafkarium_observer::view::{ClusterDataKind, TopicSetting, UnavailableClusterData};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,10 +55,10 @@ struct ReplicaLogInfo {
 
 /// What the leader last returned for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct HighWatermark {
+struct RemoteHighWatermark {
     high_watermark: i64,
     /// Since when the leader has had records beyond it.
-    beyond_since_ms: Option<u64>,
+    uncommitted_since_ms: Option<u64>,
     /// A later response has returned the same high watermark.
     is_stalled: bool,
 }
@@ -75,25 +75,25 @@ pub(super) struct RemoteState {
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, ReplicaLogInfo>>,
-    high_watermarks: BTreeMap<PartitionId, HighWatermark>,
+    high_watermarks: BTreeMap<PartitionId, RemoteHighWatermark>,
     pub(super) quorum: Option<RemoteQuorum>,
     /// How many requests for the quorum failed in a row.
     quorum_failures: u32,
     pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, RemoteGroup>>,
     pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
-    /// Of the partition that is looked into.
+    /// The producers of the partition in the detail view.
     pub(super) producers: Option<(PartitionId, Vec<ProducerDetail>)>,
     /// Settings of the topics that were in view.
     pub(super) settings: BTreeMap<String, Arc<[TopicSetting]>>,
-    /// Changes of settings since they were taken out last, in words.
+    /// Descriptions of the changes of settings since they were last taken.
     pub(super) config_changes: Vec<String>,
     /// How many partitions move, once it is known.
     pub(super) reassignment_count: Option<usize>,
     /// What is missing, and why.
-    pub(super) unavailable: BTreeMap<DataKind, MissingData>,
-    /// The right that would show it, where it is one: of several the first.
-    pub(super) missing_rights: BTreeMap<DataKind, AccessRight>,
+    pub(super) unavailable: BTreeMap<ClusterDataKind, UnavailableClusterData>,
+    /// The first missing ACL for each kind of unavailable data.
+    pub(super) missing_rights: BTreeMap<ClusterDataKind, RequiredAcl>,
     /// Brokers that have answered since this set was last taken.
     pub(super) updated_brokers: BTreeSet<BrokerId>,
 }
@@ -147,8 +147,8 @@ fn partition_state(reported: &MetadataResponsePartition, known: Option<&Partitio
     }
 }
 
-fn describe_cluster_right() -> AccessRight {
-    AccessRight::new("Describe", Resource::Cluster)
+fn describe_cluster_right() -> RequiredAcl {
+    RequiredAcl::new("Describe", ProtectedResource::Cluster)
 }
 
 impl RemoteState {
@@ -159,26 +159,32 @@ impl RemoteState {
     }
 
     /// Marks a part as missing.
-    pub(super) fn mark_unavailable(&mut self, kind: DataKind, reason: impl Into<String>, remedy: &str) {
-        self.unavailable.insert(kind, MissingData { kind, reason: reason.into(), remedy: remedy.to_owned() });
+    pub(super) fn mark_unavailable(&mut self, kind: ClusterDataKind, reason: impl Into<String>, hint: &str) {
+        self.unavailable.insert(kind, UnavailableClusterData { kind, reason: reason.into(), remedy: hint.to_owned() });
     }
 
     /// Marks a part as known.
-    pub(super) fn mark_available(&mut self, part: DataKind) {
+    pub(super) fn mark_available(&mut self, part: ClusterDataKind) {
         self.unavailable.remove(&part);
         self.missing_rights.remove(&part);
     }
 
-    /// The same as [`RemoteState::check_error`] for what a right shows.
-    fn check_right(&mut self, part: DataKind, code: i16, right: impl FnOnce() -> AccessRight, remedy: &str) -> bool {
+    /// Like [`Self::check_error`], and records the missing ACL after an authorization error.
+    fn check_authorization(
+        &mut self,
+        part: ClusterDataKind,
+        code: i16,
+        right: impl FnOnce() -> RequiredAcl,
+        hint: &str,
+    ) -> bool {
         if is_authorization_error(ErrorCode::from_code(code)) && !self.missing_rights.contains_key(&part) {
             self.missing_rights.insert(part, right());
         }
-        self.check_error(part, code, remedy)
+        self.check_error(part, code, hint)
     }
 
     /// Records an error. Returns true if there is none.
-    fn check_error(&mut self, part: DataKind, code: i16, remedy: &str) -> bool {
+    fn check_error(&mut self, part: ClusterDataKind, code: i16, hint: &str) -> bool {
         match ErrorCode::from_code(code) {
             ErrorCode::None => true,
             // These are temporary: the known data stays.
@@ -188,7 +194,7 @@ impl RemoteState {
             | ErrorCode::NotController
             | ErrorCode::RequestTimedOut => false,
             error => {
-                self.mark_unavailable(part, error.name(), remedy);
+                self.mark_unavailable(part, error.name(), hint);
                 false
             }
         }
@@ -213,8 +219,13 @@ impl RemoteState {
                 }
                 ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
                 error => {
-                    let right = || AccessRight::new("Describe", Resource::Topic(name));
-                    self.check_right(DataKind::Topics, error.code(), right, "Describe on the topics shows them");
+                    let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(name));
+                    self.check_authorization(
+                        ClusterDataKind::Topics,
+                        error.code(),
+                        right,
+                        "Describe on the topics shows them",
+                    );
                 }
             }
         }
@@ -311,9 +322,9 @@ impl RemoteState {
                         }
                     }
                     ErrorCode::TopicAuthorizationFailed => {
-                        let right = || AccessRight::new("Describe", Resource::Topic(topic.name.0.to_string()));
-                        self.check_right(
-                            DataKind::Offsets,
+                        let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(topic.name.0.to_string()));
+                        self.check_authorization(
+                            ClusterDataKind::Offsets,
                             reported.error_code,
                             right,
                             "Describe on the topics shows them",
@@ -325,11 +336,11 @@ impl RemoteState {
             }
         }
         match refused {
-            _ if follower_responded => self.mark_available(DataKind::FollowerOffsets),
+            _ if follower_responded => self.mark_available(ClusterDataKind::FollowerOffsets),
             // Its metadata may be a moment older than ours; a service that answers for leaders only always says so.
             Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnsupportedVersion | ErrorCode::InvalidRequest) => {
                 let reason = refused.map_or("", ErrorCode::name);
-                self.mark_unavailable(DataKind::FollowerOffsets, reason, "This service reports leaders only");
+                self.mark_unavailable(ClusterDataKind::FollowerOffsets, reason, "This service reports leaders only");
             }
             _ => {}
         }
@@ -342,31 +353,31 @@ impl RemoteState {
     fn set_log_end(&mut self, now_ms: u64, broker: BrokerId, id: PartitionId, log_end: i64, leads: bool) {
         self.replica_log_mut(broker, id).log_end = Some(log_end);
         if let Some(mark) = self.high_watermarks.get_mut(&id).filter(|mark| leads && log_end > mark.high_watermark) {
-            mark.beyond_since_ms.get_or_insert(now_ms);
+            mark.uncommitted_since_ms.get_or_insert(now_ms);
         }
     }
 
     fn set_high_watermark(&mut self, now_ms: u64, leader: BrokerId, id: PartitionId, high_watermark: i64) {
         // The leader has a replica, even if its log end offset was never requested.
         self.replica_log_mut(leader, id);
-        let new = HighWatermark { high_watermark, beyond_since_ms: None, is_stalled: false };
+        let new = RemoteHighWatermark { high_watermark, uncommitted_since_ms: None, is_stalled: false };
         let mark = self.high_watermarks.entry(id).or_insert(new);
         if mark.high_watermark != high_watermark {
             *mark = new;
         }
-        mark.is_stalled = mark.beyond_since_ms.is_some_and(|since_ms| since_ms < now_ms);
+        mark.is_stalled = mark.uncommitted_since_ms.is_some_and(|since_ms| since_ms < now_ms);
     }
 
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
     pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
-        let remedy = "Describe on the cluster shows them";
-        if !self.check_right(DataKind::Sizes, response.error_code, describe_cluster_right, remedy) {
+        let hint = "Describe on the cluster shows them";
+        if !self.check_authorization(ClusterDataKind::Sizes, response.error_code, describe_cluster_right, hint) {
             return;
         }
         self.updated_brokers.insert(broker);
         let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
         for dir in &response.results {
-            if !self.check_right(DataKind::Sizes, dir.error_code, describe_cluster_right, remedy) {
+            if !self.check_authorization(ClusterDataKind::Sizes, dir.error_code, describe_cluster_right, hint) {
                 return;
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
@@ -384,12 +395,12 @@ impl RemoteState {
             }
         }
         if response.results.is_empty() {
-            // Before version 3 it is how a refusal looks.
+            // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.check_right(DataKind::Sizes, code, describe_cluster_right, remedy);
+            self.check_authorization(ClusterDataKind::Sizes, code, describe_cluster_right, hint);
             return;
         }
-        self.mark_available(DataKind::Sizes);
+        self.mark_available(ClusterDataKind::Sizes);
         if total > 0 {
             self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total) });
         } else if is_full {
@@ -397,7 +408,7 @@ impl RemoteState {
         }
     }
 
-    /// Takes in the eligible leader replicas.
+    /// Stores the eligible leader replicas.
     pub(super) fn on_topic_partitions(&mut self, response: &m::DescribeTopicPartitionsResponse) {
         let mut changed = Vec::new();
         for topic in &response.topics {
@@ -411,17 +422,17 @@ impl RemoteState {
         self.update_partitions(changed, |state, elr| state.elr = elr);
     }
 
-    /// Takes in the moves under way.
+    /// Stores the reassignments in progress.
     pub(super) fn on_reassignments(&mut self, response: &m::ListPartitionReassignmentsResponse) {
-        if !self.check_right(
-            DataKind::Reassignments,
+        if !self.check_authorization(
+            ClusterDataKind::Reassignments,
             response.error_code,
             describe_cluster_right,
             "Describe on the cluster shows them",
         ) {
             return;
         }
-        self.mark_available(DataKind::Reassignments);
+        self.mark_available(ClusterDataKind::Reassignments);
         let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
@@ -460,15 +471,20 @@ impl RemoteState {
         });
     }
 
-    /// Takes in the producers of the partition in the detail view.
+    /// Stores the producers of the partition in the detail view.
     pub(super) fn on_describe_producers(&mut self, response: &m::DescribeProducersResponse) {
         for topic in &response.topics {
             for reported in &topic.partitions {
-                let right = || AccessRight::to_read(&topic.name.0);
-                if !self.check_right(DataKind::Producers, reported.error_code, right, "Read on the topic shows them") {
+                let right = || RequiredAcl::topic_read(&topic.name.0);
+                if !self.check_authorization(
+                    ClusterDataKind::Producers,
+                    reported.error_code,
+                    right,
+                    "Read on the topic shows them",
+                ) {
                     continue;
                 }
-                self.mark_available(DataKind::Producers);
+                self.mark_available(ClusterDataKind::Producers);
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
                 self.updated_brokers.extend(self.image.partition(id).and_then(|state| state.leader));
                 let producers = reported.active_producers.iter().map(transactions::producer_detail).collect();
@@ -480,35 +496,35 @@ impl RemoteState {
     /// The replicas of a broker of which enough is known to show them.
     pub(super) fn replica_snapshots(&self, broker: BrokerId) -> Vec<ReplicaSnapshot> {
         let replica_logs = self.replica_logs.get(&broker).into_iter().flatten();
-        replica_logs.filter_map(|(id, copy)| self.replica_snapshot(broker, *id, *copy)).collect()
+        replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
     }
 
-    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, copy: ReplicaLogInfo) -> Option<ReplicaSnapshot> {
+    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: ReplicaLogInfo) -> Option<ReplicaSnapshot> {
         let state = self.image.partition(id)?;
         let leads = state.leader == Some(broker);
         let mark = self.high_watermarks.get(&id);
         let (log_end, high_watermark) = match (mark, leads) {
             // Without its log end offset, a leader has at least the records below the high watermark.
-            (Some(mark), true) => (copy.log_end.unwrap_or(0).max(mark.high_watermark), mark.high_watermark),
+            (Some(mark), true) => (log.log_end.unwrap_or(0).max(mark.high_watermark), mark.high_watermark),
             (None, true) => return None,
             (mark, false) => {
-                let log_end = copy.log_end?;
+                let log_end = log.log_end?;
                 (log_end, mark.map_or(log_end, |mark| mark.high_watermark.min(log_end)))
             }
         };
         let of_leader = state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
-        let stalled = mark.filter(|mark| leads && mark.is_stalled).and_then(|mark| mark.beyond_since_ms);
+        let stalled = mark.filter(|mark| leads && mark.is_stalled).and_then(|mark| mark.uncommitted_since_ms);
         Some(ReplicaSnapshot {
             partition: id,
             log: LogId(0),
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
             leader_epoch: state.leader_epoch,
-            log_start: copy.log_start.or(of_leader).unwrap_or(0),
+            log_start: log.log_start.or(of_leader).unwrap_or(0),
             log_end,
             persisted_end: log_end,
             high_watermark,
             last_stable_offset: high_watermark,
-            size_bytes: copy.size_bytes.unwrap_or(0),
+            size_bytes: log.size_bytes.unwrap_or(0),
             isr: state.isr.clone(),
             maximal_isr: state.isr.clone(),
             stalled_since: stalled.map(Instant::from_millis),
@@ -519,8 +535,8 @@ impl RemoteState {
     pub(super) fn knows_start_offsets(&self) -> bool {
         self.high_watermarks.keys().all(|id| {
             let leader = self.image.partition(*id).and_then(|state| state.leader);
-            let copy = leader.and_then(|leader| self.replica_logs.get(&leader)?.get(id));
-            leader.is_none() || copy.is_some_and(|copy| copy.log_start.is_some())
+            let log = leader.and_then(|leader| self.replica_logs.get(&leader)?.get(id));
+            leader.is_none() || log.is_some_and(|log| log.log_start.is_some())
         })
     }
 
@@ -530,7 +546,7 @@ impl RemoteState {
         topic.partitions.iter().all(|(number, state)| {
             let id = PartitionId::new(topic.id, *number);
             let replica_logs = state.leader.and_then(|leader| self.replica_logs.get(&leader));
-            replica_logs.and_then(|replica_logs| replica_logs.get(&id)).is_some_and(|copy| copy.size_bytes.is_some())
+            replica_logs.and_then(|replica_logs| replica_logs.get(&id)).is_some_and(|log| log.size_bytes.is_some())
         })
     }
 

@@ -5,7 +5,7 @@ use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
 use kafkarium_engine::observe::{QuorumRole, QuorumSnapshot};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::DataKind;
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -64,11 +64,11 @@ fn unknown_quorum() -> QuorumSnapshot {
 }
 
 impl RemoteState {
-    /// Takes in the quorum, received at `now_ms` (`wall_ms` on the wall clock).
+    /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
-        let remedy = "Describe on the cluster shows it";
-        if !self.check_right(DataKind::Quorum, response.error_code, describe_cluster_right, remedy) {
-            if !self.unavailable.contains_key(&DataKind::Quorum) {
+        let hint = "Describe on the cluster shows it";
+        if !self.check_authorization(ClusterDataKind::Quorum, response.error_code, describe_cluster_right, hint) {
+            if !self.unavailable.contains_key(&ClusterDataKind::Quorum) {
                 self.on_quorum_failure();
             }
             return;
@@ -78,9 +78,9 @@ impl RemoteState {
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => broker_id(part.leader_id),
             ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable => None,
-            error => return self.mark_unavailable(DataKind::Quorum, error.name(), remedy),
+            error => return self.mark_unavailable(ClusterDataKind::Quorum, error.name(), hint),
         };
-        self.mark_available(DataKind::Quorum);
+        self.mark_available(ClusterDataKind::Quorum);
         let newest_ms = part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
         let member = |replica: &ReplicaState, is_voter: bool| {
             let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
@@ -128,7 +128,8 @@ impl RemoteState {
     pub(crate) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumSnapshot {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
-            let is_controller = self.controller == Some(broker) && self.unavailable.contains_key(&DataKind::Quorum);
+            let is_controller =
+                self.controller == Some(broker) && self.unavailable.contains_key(&ClusterDataKind::Quorum);
             let role = QuorumRole::Leader;
             return match is_controller && self.is_zookeeper {
                 true => QuorumSnapshot { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },

@@ -7,7 +7,7 @@ use kafkarium_engine::log::ProducerSummary;
 use kafkarium_engine::observe::ProducerDetail;
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use kafkarium_engine::txn::snapshot::TransactionSnapshot;
-use kafkarium_observer::view::DataKind;
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,16 +40,16 @@ pub(super) fn producer_detail(reported: &ProducerState) -> ProducerDetail {
 }
 
 impl RemoteState {
-    /// Takes in the transactional ids that a broker coordinates.
+    /// Stores the transactional ids that a broker coordinates.
     pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
         if !self.check_error(
-            DataKind::Transactions,
+            ClusterDataKind::Transactions,
             response.error_code,
             "Describe on the transactional ids shows them",
         ) {
             return;
         }
-        self.mark_available(DataKind::Transactions);
+        self.mark_available(ClusterDataKind::Transactions);
         self.updated_brokers.insert(broker);
         let mut known = self.transactions.remove(&broker).unwrap_or_default();
         let mut reported = BTreeMap::new();
@@ -82,7 +82,7 @@ impl RemoteState {
     pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
         for reported in &response.transaction_states {
             if !self.check_error(
-                DataKind::Transactions,
+                ClusterDataKind::Transactions,
                 reported.error_code,
                 "Describe on the transactional ids shows them",
             ) {

@@ -2,24 +2,24 @@
 //! older records are committed with it (Raft §5.4.2 and its figure 8). Without this rule a record can be lost only with
 //! a third leader that never had it, so this checks the rule itself.
 
-use crate::sim::check::Violation;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::LogId;
 
-pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::MetadataCommitted { offset } = event.kind else { continue };
         let node = &world.nodes[&id];
         let (Some(broker), Some(log)) = (&node.broker, node.disk.log(LogId::METADATA)) else { continue };
-        let Some(last) = log.batches.get(log.position(offset - 1)) else { continue };
+        let Some(last) = log.batches.get(log.batch_index(offset - 1)) else { continue };
         let (epoch, own_epoch) = (last.header.leader_epoch, broker.quorum().epoch());
         if epoch != own_epoch && broker.quorum().is_leader() {
             let what = format!(
                 "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of epoch {epoch}"
             );
-            return Err(Violation { rule: "CommitInOwnEpoch", what });
+            return Err(RuleViolation { rule: "CommitInOwnEpoch", what });
         }
     }
     Ok(())

@@ -3,9 +3,9 @@
 //! from its commit marker on, and for responses: a member that is assigned a partition gets at least the offset that
 //! was acknowledged to the previous owners.
 
-use crate::sim::check::history::NewCommits;
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::clients::{KnownOffset, READERS_GROUP, SimClient, SimClientId};
+use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::clients::{ObservedCommit, READERS_GROUP, SimClient, SimClientId};
 use crate::sim::world::World;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -21,41 +21,41 @@ const RULE: &str = "CommittedOffsetNeverRegresses";
 type GroupPartition = (String, TopicPartition);
 
 /// An offset, and the place of its record in the log.
-type LoggedOffset = (i64, i64);
+type OffsetCommitRecord = (i64, i64);
 
 /// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
-pub struct CommittedOffsetNeverRegresses {
+pub struct OffsetRegressionChecker {
     /// The log's state.
-    committed: BTreeMap<GroupPartition, LoggedOffset>,
+    committed: BTreeMap<GroupPartition, OffsetCommitRecord>,
     /// By producer id: what counts once its transaction commits.
-    pending: BTreeMap<i64, BTreeMap<GroupPartition, LoggedOffset>>,
+    pending: BTreeMap<i64, BTreeMap<GroupPartition, OffsetCommitRecord>>,
     /// How many of each member's offsets were checked.
     checked: BTreeMap<SimClientId, usize>,
     /// The largest offset that was acknowledged, and the generation in which it was.
     acknowledged: BTreeMap<GroupPartition, (i32, i64)>,
 }
 
-impl CommittedOffsetNeverRegresses {
+impl OffsetRegressionChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommitHistory,
+        history: &CommittedLog,
         world: &World,
-        new_commits: &[NewCommits],
-    ) -> Result<(), Violation> {
-        for NewCommits { partition, leader, from } in new_commits {
+        new_commits: &[NewlyCommitted],
+    ) -> Result<(), RuleViolation> {
+        for NewlyCommitted { partition, leader, from } in new_commits {
             let Some(log) = world.nodes[leader].disk.log_of(*partition).filter(|log| log.topic == OFFSETS_TOPIC) else {
                 continue;
             };
             for committed in history.batches(*partition).iter_from(*from) {
-                let batch = &log.batches[log.position(committed.header.base_offset)];
+                let batch = &log.batches[log.batch_index(committed.header.base_offset)];
                 self.apply_batch(batch)?;
             }
         }
         Ok(())
     }
 
-    fn apply_batch(&mut self, batch: &Batch) -> Result<(), Violation> {
+    fn apply_batch(&mut self, batch: &Batch) -> Result<(), RuleViolation> {
         let producer = batch.header.producer_id;
         if batch.header.is_control() {
             let ended = self.pending.remove(&producer).unwrap_or_default();
@@ -83,28 +83,28 @@ impl CommittedOffsetNeverRegresses {
                 None if key.0 != READERS_GROUP => _ = self.committed.remove(&key),
                 None => {
                     let what = format!("{} is forgotten for {} at {at}, and no client asked for it", key.1, key.0);
-                    return Err(Violation { rule: RULE, what });
+                    return Err(RuleViolation { rule: RULE, what });
                 }
             }
         }
         Ok(())
     }
 
-    fn record_commit(&mut self, key: GroupPartition, logged: LoggedOffset) -> Result<(), Violation> {
+    fn record_commit(&mut self, key: GroupPartition, logged: OffsetCommitRecord) -> Result<(), RuleViolation> {
         match self.committed.insert(key.clone(), logged) {
             Some((before, _)) if before > logged.0 && key.0 == READERS_GROUP => {
                 let what = format!("{} of {} goes from {before} back to {} at {}", key.1, key.0, logged.0, logged.1);
-                Err(Violation { rule: RULE, what })
+                Err(RuleViolation { rule: RULE, what })
             }
             _ => Ok(()),
         }
     }
 
     /// Checks the offsets that a member got since then.
-    pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), Violation> {
+    pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), RuleViolation> {
         let Some(membership) = client.as_group_member() else { return Ok(()) };
         let checked = self.checked.entry(client.id()).or_default();
-        for KnownOffset { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..] {
+        for ObservedCommit { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..] {
             let key = (membership.config.group.clone(), partition.clone());
             let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));
             let received = offset.unwrap_or(-1);
@@ -116,7 +116,7 @@ impl CommittedOffsetNeverRegresses {
                     acknowledged.1,
                     acknowledged.0
                 );
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
             if received > acknowledged.1 {
                 *acknowledged = (*generation, received);
@@ -127,12 +127,12 @@ impl CommittedOffsetNeverRegresses {
     }
 
     /// After healing: the log has at least the acknowledged offsets.
-    pub(super) fn check_final(&self) -> Result<(), Violation> {
+    pub(super) fn check_final(&self) -> Result<(), RuleViolation> {
         for (key, (_, acknowledged)) in &self.acknowledged {
             let committed = self.committed.get(key).map_or(-1, |(offset, _)| *offset);
             if committed < *acknowledged {
                 let what = format!("{} of {}: {acknowledged} was acknowledged, the log says {committed}", key.1, key.0);
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
         Ok(())

@@ -6,8 +6,8 @@
 //! replacement it does not have yet either, so its keys are not checked. A former leader can have uncommitted records
 //! beyond the compacted part, so only the part before them is checked.
 
-use crate::sim::check::Violation;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimStepOutcome, World};
 use bytes::Bytes;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::ConfigResource;
@@ -32,12 +32,12 @@ struct CommittedRecords {
 
 /// Checks that compaction keeps the last committed record of every key.
 #[derive(Debug, Clone, Default)]
-pub struct CompactionKeepsLast {
+pub struct CompactionChecker {
     partitions: BTreeMap<PartitionId, CommittedRecords>,
 }
 
-impl CompactionKeepsLast {
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+impl CompactionChecker {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
@@ -52,7 +52,7 @@ impl CompactionKeepsLast {
     }
 
     /// All replicas of all compacted partitions.
-    pub(super) fn check_final(&self, world: &World) -> Result<(), Violation> {
+    pub(super) fn check_final(&self, world: &World) -> Result<(), RuleViolation> {
         for partition in self.partitions.keys() {
             world.nodes.keys().try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
         }
@@ -90,7 +90,7 @@ impl CompactionKeepsLast {
         id: BrokerId,
         partition: PartitionId,
         clean_end: i64,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), RuleViolation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
         let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
@@ -143,6 +143,6 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
     configs.and_then(|configs| configs.get("cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
 }
 
-fn violation(partition: PartitionId, id: BrokerId, what: &str) -> Violation {
-    Violation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
+fn violation(partition: PartitionId, id: BrokerId, what: &str) -> RuleViolation {
+    RuleViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
 }

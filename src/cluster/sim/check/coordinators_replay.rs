@@ -2,16 +2,16 @@
 //! `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked after a coordinator has loaded,
 //! from time to time, and when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::Violation;
-use crate::sim::world::disk::DiskLog;
-use crate::sim::world::{SimNode, StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::disk::SimLog;
+use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use bytes::Bytes;
-use kafkarium_engine::group::image::{GroupShardImage, ImageChange};
+use kafkarium_engine::group::image::{GroupImageChange, GroupShardImage};
 use kafkarium_engine::group::record::GroupRecord;
 use kafkarium_engine::log::is_commit_marker;
 use kafkarium_engine::observe::{EventKind, GroupEvent, TransactionEvent};
 use kafkarium_engine::time::Instant;
-use kafkarium_engine::txn::record::TransactionRecord;
+use kafkarium_engine::txn::record::TransactionLogRecord;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records;
 use std::collections::BTreeMap;
@@ -23,12 +23,12 @@ const DELAY_PER_BATCH_MS: u64 = 4;
 
 /// Checks that the in-memory state of group and transaction coordinators equals a replay of their logs.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct CoordinatorsReplay {
+pub struct CoordinatorReplayChecker {
     next_check: Option<Instant>,
 }
 
-impl CoordinatorsReplay {
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+impl CoordinatorReplayChecker {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         if self.next_check.is_none_or(|at| at <= world.now) {
             let batches = check_all(world)?;
             self.next_check = Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
@@ -51,11 +51,11 @@ impl CoordinatorsReplay {
 }
 
 /// Checks all coordinators on all brokers. Returns the length of their longest log in batches.
-pub(super) fn check_all(world: &World) -> Result<u64, Violation> {
+pub(super) fn check_all(world: &World) -> Result<u64, RuleViolation> {
     world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(check_broker(*id, node)?)))
 }
 
-fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
+fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
     let Some(broker) = &node.broker else { return Ok(0) };
     let mut longest = 0;
     for shard in broker.groups().shards().filter(|shard| shard.is_active()) {
@@ -70,9 +70,9 @@ fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
     for shard in broker.transactions().shards().filter(|shard| shard.is_active()) {
         let Some(log) = node.disk.log_of(shard.id()) else { continue };
         let live: BTreeMap<String, Bytes> = shard
-            .appended()
+            .latest_states()
             .filter_map(|(id, state)| {
-                let record = TransactionRecord { id: id.clone(), value: Some(state.clone()) };
+                let record = TransactionLogRecord { id: id.clone(), value: Some(state.clone()) };
                 Some((id.to_string(), record.value()?))
             })
             .collect();
@@ -86,19 +86,19 @@ fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn violation(id: BrokerId, log: &DiskLog, partition: i32, what: &str) -> Violation {
+fn violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> RuleViolation {
     let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
-    Violation { rule: RULE, what }
+    RuleViolation { rule: RULE, what }
 }
 
 /// The state that a log of `__consumer_offsets` produces.
-fn replay_groups(log: &DiskLog) -> GroupShardImage {
+fn replay_groups(log: &SimLog) -> GroupShardImage {
     let mut image = GroupShardImage::default();
     for batch in log.batches.iter() {
         let producer_id = batch.header.producer_id;
         if batch.header.is_control() {
             if let Some(commits) = is_commit_marker(batch) {
-                image.apply_change(&ImageChange::TransactionEnded { producer_id, commits });
+                image.apply_change(&GroupImageChange::TransactionEnded { producer_id, commits });
             }
             continue;
         }
@@ -106,21 +106,21 @@ fn replay_groups(log: &DiskLog) -> GroupShardImage {
         let read = decoded.filter_map(|record| GroupRecord::read(&record.key?, record.value.as_deref()).ok()?);
         let read: Vec<GroupRecord> = read.collect();
         image.apply_change(&if batch.header.is_transactional() {
-            ImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
+            GroupImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
         } else {
-            ImageChange::Plain(read)
+            GroupImageChange::Plain(read)
         });
     }
     image
 }
 
 /// The last state of each transactional id in a log of `__transaction_state`.
-fn replay_transactions(log: &DiskLog) -> BTreeMap<String, Bytes> {
+fn replay_transactions(log: &SimLog) -> BTreeMap<String, Bytes> {
     let mut states = BTreeMap::new();
     for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
         for record in records::decode(batch).unwrap_or_default() {
             let Some(key) = record.key else { continue };
-            let Ok(Some(read)) = TransactionRecord::read(&key, record.value.as_deref()) else { continue };
+            let Ok(Some(read)) = TransactionLogRecord::decode(&key, record.value.as_deref()) else { continue };
             match read.value() {
                 Some(value) => states.insert(read.id.to_string(), value),
                 None => states.remove(&*read.id),

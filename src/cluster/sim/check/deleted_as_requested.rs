@@ -5,15 +5,15 @@
 //! Not here: whether deleted records stay deleted. A broker that was down can become the leader as the last one with
 //! all records, and then they are back, as in Kafka, whose leader waits only for live replicas (KIP-107).
 
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::clients::{SimClient, SimOperator};
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::clients::{SimAdminClient, SimClient};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "DeletedAsAsked";
 
-pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
@@ -27,7 +27,7 @@ pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcom
 }
 
 /// All replicas of all partitions.
-pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
     let operator = find_operator(world);
     let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image())) else { return Ok(()) };
     for (partition, _) in history.partitions() {
@@ -36,24 +36,27 @@ pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), 
         }
         let is_there = image.partition(*partition).is_some();
         if !is_there
-            && !history.names_of(partition.topic).any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
+            && !history.topic_names(partition.topic).any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
         {
-            return Err(Violation { rule: RULE, what: format!("{partition} is gone, and its topic was not deleted") });
+            return Err(RuleViolation {
+                rule: RULE,
+                what: format!("{partition} is gone, and its topic was not deleted"),
+            });
         }
     }
     Ok(())
 }
 
-fn find_operator(world: &World) -> Option<&SimOperator> {
+fn find_operator(world: &World) -> Option<&SimAdminClient> {
     world.clients.values().find_map(SimClient::as_operator)
 }
 
 fn check_start_offset(
-    history: &CommitHistory,
+    history: &CommittedLog,
     world: &World,
     id: BrokerId,
     partition: PartitionId,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
     let requested =
         find_operator(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
@@ -64,5 +67,5 @@ fn check_start_offset(
     let (topic, number, start) = (&log.topic, partition.partition, log.start_offset);
     let what =
         format!("{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed");
-    Err(Violation { rule: RULE, what })
+    Err(RuleViolation { rule: RULE, what })
 }

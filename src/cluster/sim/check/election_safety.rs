@@ -3,17 +3,17 @@
 //!
 //! A vote counts when it is synced on the voter's disk, because only then the voter responds.
 
-use crate::sim::check::Violation;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
-use kafkarium_observer::rules::election_safety::{EpochLeaders, RULE};
+use kafkarium_observer::rules::election_safety::{ElectionSafetyChecker, RULE};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::collections::BTreeMap;
 
 /// Leaders and votes.
 #[derive(Debug, Clone, Default)]
 pub struct ElectionSafety {
-    leaders: EpochLeaders,
+    leaders: ElectionSafetyChecker,
     /// The candidate of each directory in each epoch.
     votes: BTreeMap<(DirectoryId, i32), BrokerId>,
     /// Unsynced votes, by voter.
@@ -29,7 +29,7 @@ struct UnsyncedVote {
 }
 
 impl ElectionSafety {
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
@@ -44,7 +44,7 @@ impl ElectionSafety {
         self.count_votes(world, broker)
     }
 
-    fn count_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), Violation> {
+    fn count_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), RuleViolation> {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.persisted();
@@ -53,7 +53,7 @@ impl ElectionSafety {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {
                 let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
         Ok(())

@@ -3,14 +3,14 @@
 //! when a segment changes and after a truncation. If compaction or damage has removed the first records of an epoch, it
 //! starts where the previous one ends.
 
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "EpochCacheMatchesLog";
 
-pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for (at, event) in outcome.events.iter().enumerate() {
         match event.kind {
@@ -30,7 +30,7 @@ pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcom
 }
 
 /// All replicas of all brokers.
-pub(super) fn check_all(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+pub(super) fn check_all(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         let partitions: Vec<PartitionId> = broker.image().partitions().map(|(partition, _, _)| partition).collect();
@@ -40,12 +40,12 @@ pub(super) fn check_all(history: &CommitHistory, world: &World) -> Result<(), Vi
 }
 
 fn check_replica(
-    history: &CommitHistory,
+    history: &CommittedLog,
     world: &World,
     id: BrokerId,
     partition: PartitionId,
     leads_in: Option<i32>,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     let node = &world.nodes[&id];
     let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replicas().log(partition)) else { return Ok(()) };
     let Some(log) = node.disk.log_of(partition) else { return Ok(()) };
@@ -69,12 +69,12 @@ fn check_replica(
     };
     if is_compacted && written.iter().any(strays) || !is_compacted && with_records != written {
         let what = format!("{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}");
-        return Err(Violation { rule: RULE, what });
+        return Err(RuleViolation { rule: RULE, what });
     }
     if leads_in.is_some_and(|epoch| replica.last_epoch() != Some(epoch)) {
         let (epoch, last) = (leads_in.unwrap_or(-1), replica.last_epoch());
         let what = format!("{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only");
-        return Err(Violation { rule: RULE, what });
+        return Err(RuleViolation { rule: RULE, what });
     }
     Ok(())
 }

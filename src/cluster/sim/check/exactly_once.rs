@@ -1,8 +1,8 @@
 //! ExactlyOnce: for each record that a group processes in transactions, a consumer with read_committed sees exactly one
 //! result; at the end for every record (KIP-98, KIP-447).
 
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::clients::{CheckedRecord, ClientRole, SimClient, SimClientId};
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::clients::{SimClient, SimClientId, SimClientRole, TxnRecordPayload};
 use crate::sim::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,34 +10,34 @@ const RULE: &str = "ExactlyOnce";
 
 /// Checks that each input record has exactly one committed result.
 #[derive(Debug, Clone, Default)]
-pub struct ExactlyOnce {
+pub struct ExactlyOnceChecker {
     checked: BTreeMap<SimClientId, usize>,
     processed: BTreeMap<SimClientId, BTreeSet<(i32, i64)>>,
 }
 
-impl ExactlyOnce {
-    pub(super) fn check(&mut self, client: &SimClient) -> Result<(), Violation> {
-        let ClientRole::Consumer(reading) = &client.role else { return Ok(()) };
-        if reading.committed_topic().is_none() {
+impl ExactlyOnceChecker {
+    pub(super) fn check(&mut self, client: &SimClient) -> Result<(), RuleViolation> {
+        let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
+        if consumer.committed_topic().is_none() {
             return Ok(());
         }
         let checked = self.checked.entry(client.id()).or_default();
-        for (partition, offset, piece) in &reading.checked_records[*checked..] {
-            let CheckedRecord::Processed(done) = piece else { continue };
+        for (partition, offset, checked_record) in &consumer.checked_records[*checked..] {
+            let TxnRecordPayload::Processed(done) = checked_record else { continue };
             if !self.processed.entry(client.id()).or_default().insert((done.partition, done.offset)) {
                 let what = format!(
                     "the record at {} of partition {} is processed again at {offset} of partition {partition}",
                     done.offset, done.partition
                 );
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
-        *checked = reading.checked_records.len();
+        *checked = consumer.checked_records.len();
         Ok(())
     }
 
     /// After healing, when every reader has read to the end.
-    pub(super) fn check_final(&self, history: &CommitHistory, world: &World) -> Result<(), Violation> {
+    pub(super) fn check_final(&self, history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
         let processed =
             world.clients.values().filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
         let input: Option<&String> = processed.flat_map(|membership| membership.config.topics.first()).next();
@@ -52,7 +52,7 @@ impl ExactlyOnce {
                 let missing = offsets.into_iter().find(|offset| !done.contains(&(partition.partition, *offset)));
                 if let Some(offset) = missing {
                     let what = format!("nothing was made of the record at {offset} of {input}-{}", partition.partition);
-                    return Err(Violation { rule: RULE, what });
+                    return Err(RuleViolation { rule: RULE, what });
                 }
             }
         }

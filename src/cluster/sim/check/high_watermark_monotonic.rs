@@ -1,10 +1,12 @@
 //! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
 //! changes, and from time to time for all replicas of a broker.
 
-use crate::sim::check::Violation;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, SnapshotScope};
-use kafkarium_observer::rules::high_watermark_monotonic::{HighWatermarks, RULE, check_epoch_start, check_within_log};
+use kafkarium_observer::rules::high_watermark_monotonic::{
+    HighWatermarkChecker, RULE, check_epoch_start, check_within_log,
+};
 use kafkarium_protocol::ids::BrokerId;
 
 /// One step in so many checks all replicas of its broker.
@@ -13,12 +15,12 @@ const FULL_CHECK_ONE_IN: u64 = 16;
 /// Checks that a leader's high watermark never falls and stays within its log.
 #[derive(Debug, Clone, Default)]
 pub struct HighWatermarkMonotonic {
-    known: HighWatermarks,
+    known: HighWatermarkChecker,
     steps: u64,
 }
 
 impl HighWatermarkMonotonic {
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         self.steps += 1;
         if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
@@ -32,14 +34,14 @@ impl HighWatermarkMonotonic {
             if offset > end {
                 let what =
                     format!("{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}");
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
         Ok(())
     }
 }
 
-fn check_within_logs(world: &World, id: BrokerId) -> Result<(), Violation> {
+fn check_within_logs(world: &World, id: BrokerId) -> Result<(), RuleViolation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
     let replicas = broker.replicas().snapshot(&SnapshotScope::default());
     replicas.iter().try_for_each(|replica| check_within_log(id, replica))

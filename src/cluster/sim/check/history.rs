@@ -6,10 +6,10 @@
 //! faults that were each allowed exceed the contract together: unclean stops of as many replicas as the minimum ISR
 //! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::world::chunked_list::ChunkedList;
-use crate::sim::world::disk::DiskLog;
-use crate::sim::world::{SimNode, StepOutcome, World};
+use crate::sim::world::disk::SimLog;
+use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::observe::{ElectionReason, EventKind};
 use kafkarium_protocol::batch::BatchHeader;
@@ -37,7 +37,7 @@ impl CommittedBatch {
 
 /// Batches that have just been committed.
 #[derive(Debug, Clone)]
-pub struct NewCommits {
+pub struct NewlyCommitted {
     pub partition: PartitionId,
     pub leader: BrokerId,
     /// Index of the first in the partition's history.
@@ -46,7 +46,7 @@ pub struct NewCommits {
 
 /// Every batch that was ever committed, by partition: the reference for all rules about records.
 #[derive(Debug, Clone, Default)]
-pub struct CommitHistory {
+pub struct CommittedLog {
     partitions: BTreeMap<PartitionId, ChunkedList<CommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: BTreeMap<PartitionId, i64>,
@@ -63,7 +63,7 @@ pub struct CommitHistory {
     unclean: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
 }
 
-impl CommitHistory {
+impl CommittedLog {
     /// A partition's committed batches, in order.
     pub fn batches(&self, partition: PartitionId) -> &ChunkedList<CommittedBatch> {
         self.partitions.get(&partition).unwrap_or(&self.empty)
@@ -80,12 +80,12 @@ impl CommitHistory {
     }
 
     /// The ids of topics with committed records that have or had a name.
-    pub fn topics_named(&self, name: &str) -> impl Iterator<Item = TopicId> {
+    pub fn topic_ids_by_name(&self, name: &str) -> impl Iterator<Item = TopicId> {
         self.topics.get(name).into_iter().flatten().copied()
     }
 
     /// A topic's names; none if nothing was committed in it.
-    pub fn names_of(&self, topic: TopicId) -> impl Iterator<Item = &str> {
+    pub fn topic_names(&self, topic: TopicId) -> impl Iterator<Item = &str> {
         self.topics.iter().filter(move |(_, ids)| ids.contains(&topic)).map(|(name, _)| name.as_str())
     }
 
@@ -99,7 +99,7 @@ impl CommitHistory {
     /// Whether an offset of a topic with this name was committed and removed in one step.
     pub fn is_skipped(&self, name: &str, partition: i32, offset: i64) -> bool {
         // A topic without other committed batches has no known name.
-        let is_named = |topic| self.names_of(topic).next().is_none_or(|known| known == name);
+        let is_named = |topic| self.topic_names(topic).next().is_none_or(|known| known == name);
         self.skipped
             .iter()
             .any(|(id, offsets)| id.partition == partition && offsets.contains(&offset) && is_named(id.topic))
@@ -112,9 +112,9 @@ impl CommitHistory {
     }
 
     /// Whether a log has a committed batch, or had it before compaction.
-    pub fn is_in_log(&self, partition: PartitionId, log: Option<&DiskLog>, batch: &CommittedBatch) -> bool {
+    pub fn is_in_log(&self, partition: PartitionId, log: Option<&SimLog>, batch: &CommittedBatch) -> bool {
         let Some(log) = log else { return false };
-        let found = log.batches.get(log.position(batch.header.base_offset));
+        let found = log.batches.get(log.batch_index(batch.header.base_offset));
         let is_past = || self.is_compacted(partition) && log.end_offset >= batch.header.next_offset();
         found.is_some_and(|found| batch.matches(&found.header)) || is_past()
     }
@@ -124,7 +124,7 @@ impl CommitHistory {
         !self.reset_epochs.is_empty()
     }
 
-    fn reset_after_data_loss(&mut self, world: &World, outcome: &StepOutcome, stepped: BrokerId) {
+    fn reset_after_data_loss(&mut self, world: &World, outcome: &SimStepOutcome, stepped: BrokerId) {
         for event in &outcome.events {
             if matches!(event.kind, EventKind::Started { was_clean: false }) {
                 let disk = &world.nodes[&stepped].disk;
@@ -137,7 +137,7 @@ impl CommitHistory {
                 ElectionReason::Unclean => world.may_lose_records,
                 ElectionReason::LastKnownLeader => {
                     world.may_lose_records
-                        || leader.is_some_and(|leader| self.has_too_many_unclean(world, stepped, partition, leader))
+                        || leader.is_some_and(|leader| self.exceeds_unclean_limit(world, stepped, partition, leader))
                 }
                 _ => false,
             };
@@ -152,7 +152,7 @@ impl CommitHistory {
     /// Whether a new leader has lost committed records with its power, and as many replicas as the minimum ISR, at least
     /// two, have stopped uncleanly beside a complete one that has not. A fault cannot know that this one is about to be
     /// fenced. If all have stopped uncleanly, the controller has to avoid a damaged one.
-    fn has_too_many_unclean(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
+    fn exceeds_unclean_limit(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
         let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
         let has_lost =
             node.power_losses > 0 && node.disk.log_of(id).is_some_and(|log| log.end_offset < self.end_offset(id));
@@ -161,7 +161,7 @@ impl CommitHistory {
         let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
         let Some(unclean) = self.unclean.get(&id) else { return false };
         let is_complete =
-            |node: &SimNode| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
+            |node: &SimBroker| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
         let mut others = state.replicas.iter().filter(|replica| !unclean.contains(replica));
         has_lost
             && unclean.contains(&leader)
@@ -170,12 +170,16 @@ impl CommitHistory {
     }
 
     /// Adds the batches that leaders' high watermarks passed.
-    pub(super) fn update(&mut self, world: &World, outcome: &StepOutcome) -> Result<Vec<NewCommits>, Violation> {
+    pub(super) fn update(
+        &mut self,
+        world: &World,
+        outcome: &SimStepOutcome,
+    ) -> Result<Vec<NewlyCommitted>, RuleViolation> {
         let mut new_commits = Vec::new();
         let Some(leader) = outcome.stepped else { return Ok(new_commits) };
         self.reset_after_data_loss(world, outcome, leader);
         if let Some(node) = world.nodes.get(&leader) {
-            self.compacted.extend(node.disk.rewritten());
+            self.compacted.extend(node.disk.compacted());
         }
         for event in &outcome.events {
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
@@ -205,7 +209,7 @@ impl CommitHistory {
                 if from == 0 {
                     self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);
                 }
-                new_commits.push(NewCommits { partition, leader, from });
+                new_commits.push(NewlyCommitted { partition, leader, from });
             }
         }
         Ok(new_commits)

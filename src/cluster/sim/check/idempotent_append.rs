@@ -4,8 +4,8 @@
 //! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
 //! producers, as in Kafka.
 
-use crate::sim::check::history::NewCommits;
-use crate::sim::check::{CommitHistory, Violation};
+use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::{CommittedLog, RuleViolation};
 use crate::sim::world::World;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::PartitionId;
@@ -13,21 +13,21 @@ use std::collections::BTreeMap;
 
 /// Checks that each sequence number of an idempotent producer is committed once and in order.
 #[derive(Debug, Clone, Default)]
-pub struct IdempotentAppend {
+pub struct IdempotenceChecker {
     /// The last batch of each producer and epoch in each partition.
     last: BTreeMap<(PartitionId, i64, i16), BatchHeader>,
 }
 
-impl IdempotentAppend {
+impl IdempotenceChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommitHistory,
+        history: &CommittedLog,
         world: &World,
-        new_commits: &[NewCommits],
-    ) -> Result<(), Violation> {
+        new_commits: &[NewlyCommitted],
+    ) -> Result<(), RuleViolation> {
         // A coordinator that lost records can assign a producer epoch again.
         let new_commits = if history.was_reset() { &[] } else { new_commits };
-        for NewCommits { partition, leader, from } in new_commits {
+        for NewlyCommitted { partition, leader, from } in new_commits {
             let start = world.nodes[leader].disk.log_of(*partition).map_or(0, |log| log.start_offset);
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
@@ -52,7 +52,7 @@ impl IdempotentAppend {
                         before.last_sequence(),
                         before.base_offset
                     );
-                    return Err(Violation { rule: "IdempotentAppend", what });
+                    return Err(RuleViolation { rule: "IdempotentAppend", what });
                 }
             }
         }

@@ -3,11 +3,11 @@
 //! is committed; this rule checks the ELR, new members of the ISR, and both after a truncation. A broker that has lost
 //! unsynced data is exempt until it is back, because it then registers as unclean.
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::check::history::{CommitHistory, NewCommits};
-use crate::sim::check::strong_isr::StrongIsr;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::history::{CommittedLog, NewlyCommitted};
+use crate::sim::check::strong_isr::StrongIsrChecker;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::EventKind;
 
@@ -15,14 +15,14 @@ const RULE: &str = "LeaderCandidateCompleteness";
 
 pub(super) fn check(
     metadata: &CommittedMetadata,
-    history: &CommitHistory,
-    strong_isr: &StrongIsr,
+    history: &CommittedLog,
+    strong_isr: &StrongIsrChecker,
     world: &World,
-    outcome: &StepOutcome,
-    new_commits: &[NewCommits],
+    outcome: &SimStepOutcome,
+    new_commits: &[NewlyCommitted],
     before: Option<&MetadataImage>,
-) -> Result<(), Violation> {
-    for NewCommits { partition, leader, .. } in new_commits {
+) -> Result<(), RuleViolation> {
+    for NewlyCommitted { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
         for member in state.elr.iter().filter(|member| !strong_isr.is_exempt(world, *partition, **member)) {
@@ -31,7 +31,7 @@ pub(super) fn check(
                 let what = format!(
                     "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
                 );
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
     }
@@ -42,11 +42,11 @@ pub(super) fn check(
     for event in &outcome.events {
         let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
         let end = history.end_offset(partition);
-        if to < end.min(from) && metadata.may_lead(partition, id) {
+        if to < end.min(from) && metadata.is_in_isr_or_elr(partition, id) {
             let what = format!(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to {to} ({reason:?}), {end} is committed"
             );
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
     }
     Ok(())
@@ -56,10 +56,10 @@ pub(super) fn check(
 fn check_new_isr_members(
     metadata: &CommittedMetadata,
     before: &MetadataImage,
-    history: &CommitHistory,
-    strong_isr: &StrongIsr,
+    history: &CommittedLog,
+    strong_isr: &StrongIsrChecker,
     world: &World,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     for (id, _, state) in metadata.image().partitions() {
         let old = before.partition(id).map_or(&[][..], |old| &old.isr);
         let end = history.end_offset(id);
@@ -70,7 +70,7 @@ fn check_new_isr_members(
             if own_end < end {
                 let what =
                     format!("{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed");
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
     }

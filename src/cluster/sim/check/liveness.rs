@@ -7,13 +7,13 @@
 //! First this is checked while one broker stays down: every partition that can have a leader has one and makes
 //! progress.
 
-use crate::sim::clients::{ClientRole, OwnedPartitions, SimClient, SimClientId, SimGroupMember};
-use crate::sim::world::{PowerState, SimNode, World};
+use crate::sim::clients::{OwnedPartitions, SimClient, SimClientId, SimClientRole, SimGroupMember};
+use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::OFFSETS_TOPIC;
-use kafkarium_engine::io::LogRead;
+use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::{ReplicaRole, SnapshotScope};
 use kafkarium_engine::share::{ShareCoordinators, SharePartitionKey};
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
@@ -29,7 +29,7 @@ pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String>
     if let Some(missing) = pending_metadata(world, Some(down)) {
         return Some(missing);
     }
-    let image = Arc::clone(first_image(world)?);
+    let image = Arc::clone(any_metadata_image(world)?);
     if !image.brokers.get(&down).is_none_or(|broker| broker.fenced) {
         return Some(format!("broker {down} is not fenced, although it is down"));
     }
@@ -40,13 +40,13 @@ pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String>
         return None;
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
-    let works = |role: &ClientRole| !matches!(role, ClientRole::Consumer(_) | ClientRole::Operator(_));
+    let works = |role: &SimClientRole| !matches!(role, SimClientRole::Consumer(_) | SimClientRole::Operator(_));
     pending_client(world, works).or_else(|| pending_group(world))
 }
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
 fn is_blocked(image: &MetadataImage, down: Option<BrokerId>) -> bool {
-    down.is_some_and(|down| image.partitions().any(|(_, _, state)| waits_for(state, down)))
+    down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_candidate(state, down)))
 }
 
 /// Whether clients wait for a coordinator's topic that cannot be created: no replica is placed on a broker in
@@ -54,33 +54,33 @@ fn is_blocked(image: &MetadataImage, down: Option<BrokerId>) -> bool {
 fn lacks_coordinators(world: &World, image: &MetadataImage, down: BrokerId) -> bool {
     let lacks = |name: &str| image.topic_by_name(name).is_none();
     let waits = |client: &SimClient| match client.role {
-        ClientRole::TransferProducer(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
-        ClientRole::GroupMember(_) => lacks(OFFSETS_TOPIC) || (client.is_processor() && lacks(TRANSACTIONS_TOPIC)),
-        ClientRole::OffsetCommitter(_) => lacks(OFFSETS_TOPIC),
-        ClientRole::TopicCreator(_)
-        | ClientRole::Producer(_)
-        | ClientRole::Consumer(_)
-        | ClientRole::ShareMember(_)
-        | ClientRole::Command(_)
-        | ClientRole::Operator(_) => false,
+        SimClientRole::TransferProducer(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
+        SimClientRole::GroupMember(_) => lacks(OFFSETS_TOPIC) || (client.is_processor() && lacks(TRANSACTIONS_TOPIC)),
+        SimClientRole::OffsetCommitter(_) => lacks(OFFSETS_TOPIC),
+        SimClientRole::TopicCreator(_)
+        | SimClientRole::Producer(_)
+        | SimClientRole::Consumer(_)
+        | SimClientRole::ShareMember(_)
+        | SimClientRole::Command(_)
+        | SimClientRole::Operator(_) => false,
     };
     let was_stopped = image.brokers.get(&down).is_some_and(|broker| broker.in_controlled_shutdown);
     was_stopped && world.clients.values().any(waits)
 }
 
 /// Whether no other broker is in a partition's ISR or ELR.
-fn waits_for(state: &PartitionState, down: BrokerId) -> bool {
+fn is_only_candidate(state: &PartitionState, down: BrokerId) -> bool {
     state.isr.iter().chain(&state.elr).all(|id| *id == down)
 }
 
-fn first_image(world: &World) -> Option<&Arc<MetadataImage>> {
+fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
     world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image()))
 }
 
 /// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
 /// groups become stable, then they leave.
 pub fn pending_recovery(world: &mut World) -> Option<String> {
-    let reads = |role: &ClientRole| matches!(role, ClientRole::Consumer(_));
+    let reads = |role: &SimClientRole| matches!(role, SimClientRole::Consumer(_));
     let missing = pending_metadata(world, None).or_else(|| pending_client(world, |role| !reads(role)));
     if let Some(missing) = missing.or_else(|| pending_group(world)) {
         return Some(missing);
@@ -91,10 +91,10 @@ pub fn pending_recovery(world: &mut World) -> Option<String> {
     if let Some(missing) = pending_share_group(world) {
         return Some(missing);
     }
-    if world.retire_members() {
+    if world.stop_group_members() {
         return Some("members are to leave".to_owned());
     }
-    let image = Arc::clone(first_image(world)?);
+    let image = Arc::clone(any_metadata_image(world)?);
     pending_client(world, reads)
         .or_else(|| pending_partition(world, &image, None))
         .or_else(|| pending_broker(world, &image))
@@ -104,7 +104,7 @@ fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
     let mut end = None;
     for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
         // A broker that was asked to stop may have stopped only now. It has to run again.
-        let Some(broker) = node.broker.as_ref().filter(|_| node.power == PowerState::On) else {
+        let Some(broker) = node.broker.as_ref().filter(|_| node.power == SimProcessState::On) else {
             return Some(format!("broker {id} does not run"));
         };
         if broker.is_fenced() {
@@ -119,7 +119,7 @@ fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
 }
 
 /// Readers continue as long as a client writes.
-fn pending_client(world: &World, is_selected: impl Fn(&ClientRole) -> bool) -> Option<String> {
+fn pending_client(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -> Option<String> {
     let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
     world.clients.iter().filter(selected).find_map(|(id, client)| {
         let what = client.pending_work(world.now)?;
@@ -129,7 +129,7 @@ fn pending_client(world: &World, is_selected: impl Fn(&ClientRole) -> bool) -> O
 
 /// Every partition that a group reads has an owner (`EventuallyConverges` of the KIP-848 model).
 fn pending_group(world: &World) -> Option<String> {
-    let image = first_image(world)?;
+    let image = any_metadata_image(world)?;
     let staying = |membership: &&SimGroupMember| !membership.is_retired();
     for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying) {
         let group = &membership.config.group;
@@ -151,7 +151,7 @@ fn pending_group(world: &World) -> Option<String> {
 
 /// Every share group is done with all records: its stored start offset is the log end offset.
 fn pending_share_group(world: &World) -> Option<String> {
-    let image = first_image(world)?;
+    let image = any_metadata_image(world)?;
     let staying = world.clients.values().filter(|client| client.stays_in_group());
     for config in staying.filter_map(|client| Some(&client.as_share_member()?.config)) {
         let Some(topic) = image.topic_by_name(&config.topic) else {
@@ -161,7 +161,7 @@ fn pending_share_group(world: &World) -> Option<String> {
             let key = SharePartitionKey::new(&Arc::from(config.group.as_str()), partition);
             let coordinator = ShareCoordinators::coordinator_of(image, &key.coordinator_key());
             let coordinator = coordinator.and_then(|id| world.nodes[&id].broker.as_ref());
-            let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_states().shards());
+            let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_coordinators().shards());
             let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
             let leader = image.partition(partition).and_then(|state| state.leader);
             let end = leader.and_then(|id| Some(world.nodes[&id].disk.log_of(partition)?.end_offset));
@@ -177,7 +177,7 @@ fn pending_share_group(world: &World) -> Option<String> {
 fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
     let may_be_open = is_blocked(image, down);
     for (partition, topic, state) in image.partitions() {
-        if down.is_some_and(|down| waits_for(state, down)) {
+        if down.is_some_and(|down| is_only_candidate(state, down)) {
             continue;
         }
         let name = format!("{}-{}", topic.name, partition.partition);
@@ -195,14 +195,14 @@ fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
-        if let Some(missing) = leader_lag(&world.nodes[&leader], partition, &name, may_be_open) {
+        if let Some(missing) = pending_leader(&world.nodes[&leader], partition, &name, may_be_open) {
             return Some(missing);
         }
     }
     None
 }
 
-fn leader_lag(leader: &SimNode, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
+fn pending_leader(leader: &SimBroker, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
     let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
     let replica = leader.broker.as_ref()?.replicas().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {

@@ -2,11 +2,11 @@
 //! there (Raft, figure 3). Each replica compacts at its own time; CompactionKeepsLast checks the remaining records. A
 //! replica that fetches lost records again is not checked until it has them.
 
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::world::disk::DiskLog;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::world::disk::SimLog;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::data_loss;
-use kafkarium_engine::io::LogRead;
+use kafkarium_engine::io::LogReader;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -20,17 +20,17 @@ const COMPARED_BATCHES: usize = 16;
 
 /// Checks that two replicas with the same batch at an offset have the same batches before it.
 #[derive(Debug, Clone, Default)]
-pub struct LogMatching {
+pub struct LogMatchingChecker {
     advances: u64,
 }
 
-impl LogMatching {
+impl LogMatchingChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommitHistory,
+        history: &CommittedLog,
         world: &World,
-        outcome: &StepOutcome,
-    ) -> Result<(), Violation> {
+        outcome: &SimStepOutcome,
+    ) -> Result<(), RuleViolation> {
         for event in &outcome.events {
             match event.kind {
                 EventKind::BecameLeader { partition, .. } => compare_replicas(history, world, partition, usize::MAX)?,
@@ -48,24 +48,24 @@ impl LogMatching {
 }
 
 /// All logs of all replicas.
-pub(super) fn check_all(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+pub(super) fn check_all(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
     let partitions: BTreeSet<PartitionId> =
         world.nodes.values().flat_map(|node| node.disk.logs()).map(|log| log.partition).collect();
     partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
 fn compare_replicas(
-    history: &CommitHistory,
+    history: &CommittedLog,
     world: &World,
     partition: PartitionId,
     last: usize,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     if history.is_compacted(partition) {
         return Ok(());
     }
     let note = data_loss::loss_key(partition);
     let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
-    let logs: Vec<(BrokerId, &DiskLog)> =
+    let logs: Vec<(BrokerId, &SimLog)> =
         intact.filter_map(|(id, node)| Some((*id, node.disk.log_of(partition)?))).collect();
     for (index, (a, log_a)) in logs.iter().enumerate() {
         for (b, log_b) in &logs[index + 1..] {
@@ -83,7 +83,7 @@ fn compare_replicas(
                         theirs.base_offset,
                         theirs.leader_epoch
                     );
-                    return Err(Violation { rule: "LogMatching", what });
+                    return Err(RuleViolation { rule: "LogMatching", what });
                 }
             }
         }
@@ -92,7 +92,7 @@ fn compare_replicas(
 }
 
 /// The last place where both logs have a batch of the same epoch and offset.
-fn last_common_batch(a: &DiskLog, b: &DiskLog) -> Option<(usize, usize)> {
+fn last_common_batch(a: &SimLog, b: &SimLog) -> Option<(usize, usize)> {
     let (mut at_a, mut at_b) = (a.batches.len().checked_sub(1)?, b.batches.len().checked_sub(1)?);
     loop {
         let (ours, theirs) = (&a.batches[at_a].header, &b.batches[at_b].header);

@@ -1,21 +1,21 @@
 //! MetadataPrefix: all brokers have the same committed metadata records at the same offsets (state machine safety of
 //! Raft; `MetadataLogMatching` of the KRaft models).
 
-use crate::sim::check::Violation;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use std::collections::BTreeMap;
 
 /// The committed metadata log, and up to where each broker's copy was compared with it.
 #[derive(Debug, Clone, Default)]
-pub struct MetadataPrefix {
+pub struct MetadataPrefixChecker {
     committed: BTreeMap<i64, (i32, u32, BrokerId)>,
     /// The quorum's epoch in which each became known.
     committed_in: BTreeMap<i64, i32>,
     compared: BTreeMap<BrokerId, (u32, i64)>,
 }
 
-impl MetadataPrefix {
+impl MetadataPrefixChecker {
     /// Batches committed from an offset on in earlier epochs: base offset, epoch and checksum of each.
     pub(super) fn committed_since(&self, offset: i64, before_epoch: i32) -> impl Iterator<Item = (i64, i32, u32)> + '_ {
         let is_required = move |offset: &i64| self.committed_in.get(offset).is_some_and(|epoch| *epoch < before_epoch);
@@ -23,7 +23,7 @@ impl MetadataPrefix {
         committed.map(|(offset, (epoch, crc, _))| (*offset, *epoch, *crc))
     }
 
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         let node = &world.nodes[&id];
         let Some(broker) = &node.broker else { return Ok(()) };
@@ -47,7 +47,7 @@ impl MetadataPrefix {
                     "at offset {} broker {id} has committed a record of epoch {}, broker {} one of epoch {}",
                     header.base_offset, ours.0, theirs.2, theirs.0
                 );
-                return Err(Violation { rule: "MetadataPrefix", what });
+                return Err(RuleViolation { rule: "MetadataPrefix", what });
             }
         }
         self.compared.insert(id, (node.incarnation, high_watermark));

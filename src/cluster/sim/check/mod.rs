@@ -35,35 +35,35 @@ mod strong_isr;
 mod valid_isr_and_elr;
 
 use crate::sim::clients::SimClient;
-use crate::sim::world::{StepOutcome, World};
-use history::NewCommits;
+use crate::sim::world::{SimStepOutcome, World};
+use history::NewlyCommitted;
 use kafkarium_engine::controller::image::MetadataImage;
 
-pub use history::{CommitHistory, CommittedBatch};
-pub use kafkarium_observer::rules::Violation;
+pub use history::{CommittedBatch, CommittedLog};
+pub use kafkarium_observer::rules::RuleViolation;
 
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
 pub struct InvariantCheckers {
     /// A user gives commands, and may delete anything.
     pub is_interactive: bool,
-    history: CommitHistory,
+    history: CommittedLog,
     metadata: committed_metadata::CommittedMetadata,
     election_safety: election_safety::ElectionSafety,
-    metadata_prefix: metadata_prefix::MetadataPrefix,
+    metadata_prefix: metadata_prefix::MetadataPrefixChecker,
     high_watermark: high_watermark_monotonic::HighWatermarkMonotonic,
-    strong_isr: strong_isr::StrongIsr,
-    idempotent_append: idempotent_append::IdempotentAppend,
-    log_matching: log_matching::LogMatching,
-    compaction: compaction::CompactionKeepsLast,
-    no_committed_record_lost: no_committed_record_lost::NoCommittedRecordLost,
-    read_committed: read_committed::ReadCommitted,
-    coordinators: coordinators_replay::CoordinatorsReplay,
-    exactly_once: exactly_once::ExactlyOnce,
-    committed_offset: committed_offset_never_regresses::CommittedOffsetNeverRegresses,
+    strong_isr: strong_isr::StrongIsrChecker,
+    idempotent_append: idempotent_append::IdempotenceChecker,
+    log_matching: log_matching::LogMatchingChecker,
+    compaction: compaction::CompactionChecker,
+    no_committed_record_lost: no_committed_record_lost::RecordLossChecker,
+    read_committed: read_committed::ReadCommittedChecker,
+    coordinators: coordinators_replay::CoordinatorReplayChecker,
+    exactly_once: exactly_once::ExactlyOnceChecker,
+    committed_offset: committed_offset_never_regresses::OffsetRegressionChecker,
     share_groups: share_groups::ShareGroupChecker,
-    no_disruptive_candidate: no_disruptive_candidate::NoDisruptiveCandidate,
-    valid_isr_and_elr: valid_isr_and_elr::ValidIsrAndElr,
+    no_disruptive_candidate: no_disruptive_candidate::PreVoteChecker,
+    valid_isr_and_elr: valid_isr_and_elr::IsrElrChecker,
 }
 
 impl InvariantCheckers {
@@ -71,11 +71,11 @@ impl InvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    pub fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         self.check_quorum(world, outcome)?;
         let new_commits = self.history.update(world, outcome)?;
         let before = self.metadata.update(world, outcome);
-        self.valid_isr_and_elr.record_starts(world, outcome);
+        self.valid_isr_and_elr.record_unclean_starts(world, outcome);
         if let Some(before) = &before {
             leader_in_isr::check_partitions(&self.metadata, before)?;
             self.valid_isr_and_elr.check(world, &self.metadata, before, outcome.stepped)?;
@@ -101,7 +101,7 @@ impl InvariantCheckers {
     }
 
     /// What a client received and believes: only its own steps change it.
-    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), Violation> {
+    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), RuleViolation> {
         self.no_committed_record_lost.check(&self.history, client)?;
         one_owner_per_partition::check(world, client)?;
         self.committed_offset.check_member(client)?;
@@ -111,7 +111,7 @@ impl InvariantCheckers {
         ledger_balances::check(world)
     }
 
-    fn check_quorum(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    fn check_quorum(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         self.election_safety.check(world, outcome)?;
         self.no_disruptive_candidate.check(world, outcome)?;
         commit_in_own_epoch::check(world, outcome)?;
@@ -122,10 +122,10 @@ impl InvariantCheckers {
     fn check_records(
         &mut self,
         world: &World,
-        outcome: &StepOutcome,
-        new_commits: &[NewCommits],
+        outcome: &SimStepOutcome,
+        new_commits: &[NewlyCommitted],
         before: Option<&MetadataImage>,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), RuleViolation> {
         let (history, metadata) = (&self.history, &self.metadata);
         self.high_watermark.check(world, outcome)?;
         self.idempotent_append.check(history, world, new_commits)?;
@@ -138,7 +138,7 @@ impl InvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check_final(&mut self, world: &World) -> Result<(), Violation> {
+    pub fn check_final(&mut self, world: &World) -> Result<(), RuleViolation> {
         log_matching::check_all(&self.history, world)?;
         epoch_cache_matches_log::check_all(&self.history, world)?;
         nothing_without_acl::check_final(world)?;
@@ -160,7 +160,7 @@ impl InvariantCheckers {
     }
 
     /// What was committed.
-    pub fn history(&self) -> &CommitHistory {
+    pub fn history(&self) -> &CommittedLog {
         &self.history
     }
 }

@@ -2,7 +2,7 @@
 //! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
 //! is reported here too.
 
-use crate::sim::check::{CommitHistory, CommittedBatch, Violation};
+use crate::sim::check::{CommittedBatch, CommittedLog, RuleViolation};
 use crate::sim::clients::{SimClient, SimClientId};
 use crate::sim::world::World;
 use kafkarium_protocol::ids::PartitionId;
@@ -12,38 +12,38 @@ const RULE: &str = "NoCommittedRecordLost";
 
 /// How many acknowledgements of each client were checked.
 #[derive(Debug, Clone, Default)]
-pub struct NoCommittedRecordLost {
+pub struct RecordLossChecker {
     checked: BTreeMap<SimClientId, usize>,
 }
 
-impl NoCommittedRecordLost {
-    pub(super) fn check(&mut self, history: &CommitHistory, client: &SimClient) -> Result<(), Violation> {
+impl RecordLossChecker {
+    pub(super) fn check(&mut self, history: &CommittedLog, client: &SimClient) -> Result<(), RuleViolation> {
         let id = client.id();
         if let Some(what) = client.violation() {
-            return Err(Violation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
+            return Err(RuleViolation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
         }
-        let Some(producing) = client.as_producer() else { return Ok(()) };
+        let Some(producer) = client.as_producer() else { return Ok(()) };
         let checked = self.checked.entry(id).or_default();
-        for acked in &producing.acked[*checked..] {
+        for acked in &producer.acked[*checked..] {
             // The topic may have been deleted since, and another one may have its name.
             let mut topics =
-                history.topics_named(&producing.load().topic).map(|id| PartitionId::new(id, acked.partition));
-            let is_it = |batch: &CommittedBatch| batch.header.crc == acked.crc;
-            let (topic, partition, offset) = (&producing.load().topic, acked.partition, acked.base_offset);
-            let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(is_it));
+                history.topic_ids_by_name(&producer.load().topic).map(|id| PartitionId::new(id, acked.partition));
+            let matches = |batch: &CommittedBatch| batch.header.crc == acked.crc;
+            let (topic, partition, offset) = (&producer.load().topic, acked.partition, acked.base_offset);
+            let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.is_skipped(topic, partition, offset) {
                 let what =
                     format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
-        *checked = producing.acked.len();
+        *checked = producer.acked.len();
         Ok(())
     }
 }
 
 /// After healing: every leader has all records.
-pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
     let Some(image) = world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image()).next()
     else {
         return Ok(());
@@ -57,7 +57,7 @@ pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), 
         let lost = required.find(|batch| !history.is_in_log(*partition, log, batch));
         if let Some(batch) = lost {
             let what = format!("{partition}: committed at {}, gone from broker {leader}", batch.header.base_offset);
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! NoDisruptiveCandidate: a voter that was cut off from the majority does not raise the epoch, so its return does not
 //! depose the leader (KIP-996: pre-votes).
 
-use crate::sim::check::Violation;
-use crate::sim::world::{PowerState, StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -14,14 +14,14 @@ const GRACE_MS: u64 = 1_500;
 
 /// Since when each voter reaches no majority.
 #[derive(Debug, Clone, Default)]
-pub struct NoDisruptiveCandidate {
+pub struct PreVoteChecker {
     isolated_since: BTreeMap<BrokerId, Instant>,
-    /// The directions that were cut at the last look.
+    /// The directions that were cut at the last check.
     cuts: Vec<(BrokerId, BrokerId)>,
 }
 
-impl NoDisruptiveCandidate {
-    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+impl PreVoteChecker {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let candidate_epoch = outcome.events.iter().find_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),
             _ => None,
@@ -39,7 +39,7 @@ impl NoDisruptiveCandidate {
         self.cuts.extend(world.network.faulty_links().filter(|(_, link)| link.is_cut).map(|(ends, _)| ends));
         for (id, node) in &world.nodes {
             // A suspended voter has not received earlier pre-votes yet: its time begins when it resumes.
-            if node.power != PowerState::Suspended && is_isolated(world, *id) {
+            if node.power != SimProcessState::Suspended && is_isolated(world, *id) {
                 self.isolated_since.entry(*id).or_insert(world.now);
             } else {
                 self.isolated_since.remove(id);
@@ -51,7 +51,7 @@ impl NoDisruptiveCandidate {
             return Ok(());
         }
         let what = format!("broker {id} raises the epoch to {epoch}, and has reached no majority since {since}");
-        Err(Violation { rule: "NoDisruptiveCandidate", what })
+        Err(RuleViolation { rule: "NoDisruptiveCandidate", what })
     }
 }
 
@@ -61,7 +61,7 @@ fn is_isolated(world: &World, id: BrokerId) -> bool {
     let Some(broker) = world.nodes[&id].broker.as_ref() else { return true };
     let voters = broker.quorum().voters();
     let reaches = |voter: &&BrokerId| {
-        world.nodes.get(voter).is_some_and(|node| node.power != PowerState::Off)
+        world.nodes.get(voter).is_some_and(|node| node.power != SimProcessState::Off)
             && !world.network.is_cut(id, **voter)
             && !world.network.is_cut(**voter, id)
     };

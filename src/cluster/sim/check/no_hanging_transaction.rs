@@ -28,7 +28,7 @@ pub fn find_hanging(world: &World) -> Option<String> {
                 continue;
             }
             let log = node.disk.log_of(replica.partition)?;
-            let batch = &log.batches[log.position(stable)];
+            let batch = &log.batches[log.batch_index(stable)];
             if now_ms - batch.header.max_timestamp > HANGING_AFTER_MS {
                 let producer = batch.header.producer_id;
                 let what = format!("{} on {id} is stable up to {stable} of {}", log.topic, replica.high_watermark);

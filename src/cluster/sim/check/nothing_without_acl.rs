@@ -3,8 +3,8 @@
 //!
 //! Checked on copies of the brokers when the cluster is idle, so that it does not affect the run.
 
-use crate::sim::check::Violation;
-use crate::sim::world::{PowerState, SimNode, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
@@ -22,8 +22,8 @@ const RULE: &str = "NothingWithoutAcl";
 const VERSION: i16 = 12;
 
 /// After healing: no partition is open to clients without ACLs.
-pub(super) fn check_final(world: &World) -> Result<(), Violation> {
-    for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == PowerState::On) {
+pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
+    for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On) {
         let Some(broker) = node.broker.as_ref().filter(|broker| broker.serves_clients()) else { continue };
         let led = led_partitions(broker);
         if led.is_empty() {
@@ -35,7 +35,7 @@ pub(super) fn check_final(world: &World) -> Result<(), Violation> {
                 "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
                 led.len()
             );
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
     }
     Ok(())
@@ -53,9 +53,9 @@ fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
 }
 
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
-fn count_denied(world: &World, node: &SimNode, led: &[(PartitionId, String, i64)]) -> usize {
+fn count_denied(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
-    let records = BatchBuilder::new().value(1, b"a stranger's").build().expect("a batch").to_bytes();
+    let records = BatchBuilder::new().with_value(1, b"a stranger's").build().expect("a batch").to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
         let partition = FetchPartition::default().with_partition(id.partition).with_fetch_offset(*start);
         let partition = partition.with_partition_max_bytes(1 << 20);

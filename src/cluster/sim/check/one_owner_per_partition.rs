@@ -2,34 +2,34 @@
 //! two members whose state the coordinator confirms, only one owns it (`NoDoubleClientAssignment` of the KIP-848
 //! model). A removed member that does not know it yet has an older generation, and cannot commit.
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::clients::{OwnedPartitions, SimClient, SimGroupMember};
 use crate::sim::world::World;
 use kafkarium_engine::group;
 
 const RULE: &str = "OneOwnerPerPartition";
 
-/// Compares a client's new belief with those of all others.
-pub(super) fn check(world: &World, client: &SimClient) -> Result<(), Violation> {
+/// Compares the partitions that a client owns with those of all others.
+pub(super) fn check(world: &World, client: &SimClient) -> Result<(), RuleViolation> {
     let Some(one) = client.as_group_member().and_then(SimGroupMember::owned_partitions) else { return Ok(()) };
     let others = world.clients.values().filter(|other| other.id() != client.id());
     let ownerships = others.filter_map(|other| other.as_group_member()?.owned_partitions());
     for other in ownerships.filter(|other| other.group == one.group) {
         let Some(partition) = one.owned.intersection(other.owned).next() else { continue };
         let is_same = one.generation == other.generation && !one.is_mixed;
-        if is_same || (is_current(world, &one) && is_current(world, &other)) {
+        if is_same || (is_confirmed_owner(world, &one) && is_confirmed_owner(world, &other)) {
             let what = format!(
                 "{partition} is owned in {} by {} in generation {} and by {} in {}",
                 one.group, one.member, one.generation, other.member, other.generation
             );
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
     }
     Ok(())
 }
 
 /// Whether the coordinator in the newest metadata has a consumer group's member in the epoch that the member believes.
-fn is_current(world: &World, ownership: &OwnedPartitions) -> bool {
+fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
     let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.image()));
     let Some(newest) = images.max_by_key(|image| image.end_offset) else { return false };
     let coordinator = group::coordinator_of(newest, ownership.group).and_then(|id| world.nodes[&id].broker.as_ref());

@@ -4,8 +4,8 @@
 //! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of one with an unknown
 //! end both or none, so the sum of all accounts never changes.
 
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::clients::{CheckedRecord, ClientRole, SimClient, SimClientId, SimConsumer};
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, TxnRecordPayload};
 use crate::sim::world::World;
 use kafkarium_client::transaction::TransactionOutcome;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -18,7 +18,7 @@ const SUM_RULE: &str = "TransfersBalance";
 
 /// A partition's transactions.
 #[derive(Debug, Clone, Default)]
-struct PartitionTransactions {
+struct PartitionTxnVisibility {
     /// How many batches were checked.
     checked_batches: usize,
     /// The batches of each open transaction.
@@ -29,39 +29,39 @@ struct PartitionTransactions {
 
 /// How far a reader was checked.
 #[derive(Debug, Clone, Default)]
-struct ReaderProgress {
+struct ConsumerCheckPosition {
     records: usize,
     next: BTreeMap<i32, i64>,
 }
 
 /// Checks that a `read_committed` consumer gets exactly the records of committed transactions.
 #[derive(Debug, Clone, Default)]
-pub struct ReadCommitted {
-    partitions: BTreeMap<PartitionId, PartitionTransactions>,
-    readers: BTreeMap<SimClientId, ReaderProgress>,
+pub struct ReadCommittedChecker {
+    partitions: BTreeMap<PartitionId, PartitionTxnVisibility>,
+    readers: BTreeMap<SimClientId, ConsumerCheckPosition>,
 }
 
-impl ReadCommitted {
+impl ReadCommittedChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommitHistory,
+        history: &CommittedLog,
         world: &World,
         client: &SimClient,
-    ) -> Result<(), Violation> {
-        let ClientRole::Consumer(reading) = &client.role else { return Ok(()) };
-        let Some(topic) = reading.committed_topic() else { return Ok(()) };
+    ) -> Result<(), RuleViolation> {
+        let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
+        let Some(topic) = consumer.committed_topic() else { return Ok(()) };
         let checked = self.readers.entry(client.id()).or_default();
         let is_same = |(partition, next): (i32, i64)| checked.next.get(&partition).copied().unwrap_or(0) == next;
-        if reading.checked_records.len() == checked.records && reading.positions().all(is_same) {
+        if consumer.checked_records.len() == checked.records && consumer.positions().all(is_same) {
             return Ok(());
         }
         let Some(topic) = topic_id(world, topic) else { return Ok(()) };
-        for (partition, next) in reading.positions() {
+        for (partition, next) in consumer.positions() {
             let id = PartitionId::new(topic, partition);
             let decided = self.partitions.entry(id).or_default();
             decided.update(history, world, id);
             let from = checked.next.insert(partition, next).unwrap_or(0);
-            let read: Vec<i64> = reading.checked_records[checked.records..]
+            let read: Vec<i64> = consumer.checked_records[checked.records..]
                 .iter()
                 .filter(|(at, _, _)| *at == partition)
                 .map(|(_, offset, _)| *offset)
@@ -69,16 +69,16 @@ impl ReadCommitted {
             let expected: Vec<i64> = decided.visible_between(from, next).collect();
             if read != expected {
                 let what = format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
-                return Err(Violation { rule: RULE, what });
+                return Err(RuleViolation { rule: RULE, what });
             }
         }
-        checked.records = reading.checked_records.len();
+        checked.records = consumer.checked_records.len();
         Ok(())
     }
 }
 
-impl PartitionTransactions {
-    fn update(&mut self, history: &CommitHistory, world: &World, partition: PartitionId) {
+impl PartitionTxnVisibility {
+    fn update(&mut self, history: &CommittedLog, world: &World, partition: PartitionId) {
         let batches = history.batches(partition);
         for committed in batches.iter_from(self.checked_batches) {
             let header = &committed.header;
@@ -105,7 +105,7 @@ impl PartitionTransactions {
 fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader) -> bool {
     let stored = world.nodes.values().find_map(|node| {
         let log = node.disk.log_of(partition)?;
-        let batch: &Batch = log.batches.get(log.position(marker.base_offset))?;
+        let batch: &Batch = log.batches.get(log.batch_index(marker.base_offset))?;
         (batch.header.crc == marker.crc).then_some(batch)
     });
     let key = stored.and_then(|batch| records::decode(batch).ok()?.first()?.key.clone());
@@ -113,26 +113,26 @@ fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader)
 }
 
 /// After healing, when every reader has read to the end.
-pub(super) fn check_final(world: &World) -> Result<(), Violation> {
+pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
     let readers = world.clients.values().filter_map(|client| match &client.role {
-        ClientRole::Consumer(reading) if reading.committed_topic().is_some() => Some(reading),
+        SimClientRole::Consumer(consumer) if consumer.committed_topic().is_some() => Some(consumer),
         _ => None,
     });
-    for reading in readers {
-        check_transfers(world, reading)?;
+    for consumer in readers {
+        check_transfers(world, consumer)?;
     }
     Ok(())
 }
 
-fn check_transfers(world: &World, reading: &SimConsumer) -> Result<(), Violation> {
+fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), RuleViolation> {
     let mut read: BTreeMap<(SimClientId, usize), Vec<i64>> = BTreeMap::new();
-    for (_, _, piece) in &reading.checked_records {
-        let CheckedRecord::Transfer(leg) = piece else { continue };
+    for (_, _, piece) in &consumer.checked_records {
+        let TxnRecordPayload::Transfer(leg) = piece else { continue };
         read.entry((leg.client, leg.number)).or_default().push(leg.amount);
     }
     for (id, client) in &world.clients {
-        let ClientRole::TransferProducer(transferring) = &client.role else { continue };
-        if reading.committed_topic() != Some(&transferring.config.topic) {
+        let SimClientRole::TransferProducer(transferring) = &client.role else { continue };
+        if consumer.committed_topic() != Some(&transferring.config.topic) {
             continue;
         }
         for (number, outcome) in transferring.outcomes.iter().enumerate() {
@@ -145,7 +145,7 @@ fn check_transfers(world: &World, reading: &SimConsumer) -> Result<(), Violation
             };
             if !is_right {
                 let what = format!("transfer {number} of client {} ended as {outcome:?}, read were {legs:?}", id.0);
-                return Err(Violation { rule: SUM_RULE, what });
+                return Err(RuleViolation { rule: SUM_RULE, what });
             }
         }
     }

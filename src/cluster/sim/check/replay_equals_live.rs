@@ -2,12 +2,12 @@
 //! batches on the disk, and compared when a replica becomes the leader and after a truncation. Metadata is applied from
 //! the first record on, and compared when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::Violation;
-use crate::sim::world::{SimNode, StepOutcome, World};
+use crate::sim::check::RuleViolation;
+use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::controller::record;
-use kafkarium_engine::io::LogRead;
+use kafkarium_engine::io::LogReader;
 use kafkarium_engine::log::{PartitionLog, ProducerSummary};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
@@ -15,7 +15,7 @@ use kafkarium_protocol::records;
 
 const RULE: &str = "ReplayEqualsLive";
 
-pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
@@ -29,7 +29,7 @@ pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violatio
 }
 
 /// All replicas of all brokers, and their metadata.
-pub(super) fn check_all(world: &World) -> Result<(), Violation> {
+pub(super) fn check_all(world: &World) -> Result<(), RuleViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         for (partition, _, _) in broker.image().partitions() {
@@ -40,7 +40,7 @@ pub(super) fn check_all(world: &World) -> Result<(), Violation> {
     Ok(())
 }
 
-fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), Violation> {
+fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), RuleViolation> {
     let node = &world.nodes[&id];
     if node.disk.fault().is_some() {
         // Nothing can be read there.
@@ -52,11 +52,11 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         Ok(replayed) => replayed,
         // Damage that no reader has found yet.
         Err(error) if error.damaged.is_some() => return Ok(()),
-        Err(error) => return Err(Violation { rule: RULE, what: format!("broker {id}: {error}") }),
+        Err(error) => return Err(RuleViolation { rule: RULE, what: format!("broker {id}: {error}") }),
     };
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
     // only changes when the producer expires.
-    let is_compacted = world.nodes.values().any(|node| node.disk.rewritten().any(|rewritten| rewritten == partition));
+    let is_compacted = world.nodes.values().any(|node| node.disk.compacted().any(|rewritten| rewritten == partition));
     let comparable = |producer: ProducerSummary| match is_compacted {
         false => producer,
         true => ProducerSummary { last_timestamp: 0, ..producer },
@@ -67,13 +67,13 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         return Ok(());
     }
     let what = format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
-    Err(Violation { rule: RULE, what })
+    Err(RuleViolation { rule: RULE, what })
 }
 
 /// A log that begins with a snapshot is not replayed: its beginning is gone.
-fn check_metadata(id: BrokerId, node: &SimNode, live: &MetadataImage) -> Result<(), Violation> {
+fn check_metadata(id: BrokerId, node: &SimBroker, live: &MetadataImage) -> Result<(), RuleViolation> {
     let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
-    let broken = |what: String| Violation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
+    let broken = |what: String| RuleViolation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
     let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
     for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {
         let decoded = records::decode(batch).map_err(|error| broken(error.to_string()))?;

@@ -2,9 +2,9 @@
 //! every replica that the controller counts as in sync (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when
 //! a high watermark or the metadata has changed.
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, ReplicaRole, SnapshotScope};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
@@ -13,9 +13,9 @@ const RULE: &str = "ReplicationQuorumSuperset";
 pub(super) fn check(
     metadata: &CommittedMetadata,
     world: &World,
-    outcome: &StepOutcome,
+    outcome: &SimStepOutcome,
     metadata_changed: bool,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     if metadata_changed {
         for (id, _, state) in metadata.image().partitions() {
             if let Some(leader) = state.leader {
@@ -37,7 +37,7 @@ fn check_leader(
     world: &World,
     leader: BrokerId,
     id: PartitionId,
-) -> Result<(), Violation> {
+) -> Result<(), RuleViolation> {
     let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
     let Some(broker) = node.broker.as_ref() else { return Ok(()) };
     let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
@@ -49,7 +49,7 @@ fn check_leader(
                 "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and not for {member}",
                 state.isr, replica.maximal_isr
             );
-            return Err(Violation { rule: RULE, what });
+            return Err(RuleViolation { rule: RULE, what });
         }
     }
     Ok(())

@@ -7,11 +7,11 @@
 //! in the newest metadata count. An acknowledgement without a response may or may not be stored, and so may one of
 //! records that the leader delivered in an earlier epoch.
 
-use crate::sim::check::{CommitHistory, Violation};
+use crate::sim::check::{CommittedLog, RuleViolation};
 use crate::sim::clients::{SimClient, SimClientId, SimShareMember};
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::share::{AckOutcome, AcknowledgeType, AcquiredRange};
+use kafkarium_client::share::{AcknowledgeType, AcquiredOffsetRange, ShareAckStatus};
 use kafkarium_engine::observe::{ReplicaRole, SnapshotScope};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,7 @@ struct LeaderTerm {
 
 /// The state of a partition's records.
 #[derive(Debug, Clone, Default)]
-struct AcceptedRecords {
+struct ShareAcceptedOffsets {
     /// The first with an acknowledgement that is certainly stored. Before that a new leader, or a coordinator that
     /// initializes the partition again, begins at the log's end, as Kafka's do with `share.auto.offset.reset=latest`.
     first: Option<i64>,
@@ -48,7 +48,7 @@ struct AcceptedRecords {
 pub struct ShareGroupChecker {
     /// How many deliveries and acknowledgements were checked.
     checked: BTreeMap<SimClientId, (usize, usize)>,
-    partitions: BTreeMap<(String, TopicPartition), AcceptedRecords>,
+    partitions: BTreeMap<(String, TopicPartition), ShareAcceptedOffsets>,
     terms: BTreeMap<(BrokerId, PartitionId), LeaderTerm>,
     /// The highest epoch that a leader has had. When the brokers that know of it are down, the newest metadata lacks it.
     epochs: BTreeMap<PartitionId, i32>,
@@ -56,13 +56,13 @@ pub struct ShareGroupChecker {
     connections: BTreeMap<(SimClientId, BrokerId, u64), ConnectionId>,
 }
 
-fn partition_id(delivery: &AcquiredRange) -> PartitionId {
-    PartitionId::new(TopicId(delivery.topic), delivery.partition.partition)
+fn partition_id(delivery: &AcquiredOffsetRange) -> PartitionId {
+    PartitionId::new(TopicId(delivery.topic_id), delivery.partition.partition)
 }
 
 impl ShareGroupChecker {
-    /// Notes the leaders of the partitions that share groups read.
-    pub(super) fn track_leaders(&mut self, world: &World, outcome: &StepOutcome) {
+    /// Records the leaders of the partitions that share groups read.
+    pub(super) fn track_leaders(&mut self, world: &World, outcome: &SimStepOutcome) {
         let Some(id) = outcome.stepped.filter(|_| !self.terms.is_empty()) else { return };
         let partition_ids: BTreeSet<PartitionId> = self.terms.keys().map(|(_, partition)| *partition).collect();
         for partition in partition_ids {
@@ -88,7 +88,7 @@ impl ShareGroupChecker {
     }
 
     /// Whether the broker that delivered records has led since before the fetch, and is still the leader.
-    fn is_by_leader(&self, world: &World, delivery: &AcquiredRange) -> bool {
+    fn is_from_current_leader(&self, world: &World, delivery: &AcquiredOffsetRange) -> bool {
         let partition_key = partition_id(delivery);
         let newest = world.newest_image().and_then(|image| Some(image.partition(partition_key)?.leader_epoch));
         let term = self.terms.get(&(delivery.broker, partition_key));
@@ -97,37 +97,37 @@ impl ShareGroupChecker {
     }
 
     /// Checks a member's new deliveries and acknowledgements.
-    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), Violation> {
-        let Some(reading) = client.as_share_member() else { return Ok(()) };
+    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), RuleViolation> {
+        let Some(member) = client.as_share_member() else { return Ok(()) };
         let (delivered_count, settled_count) = self.checked.get(&client.id()).copied().unwrap_or_default();
-        for delivery in &reading.delivered[delivered_count..] {
-            self.check_delivery(world, client, reading, delivery)?;
+        for delivery in &member.delivered[delivered_count..] {
+            self.check_delivery(world, client, member, delivery)?;
         }
-        for settled in &reading.settled[settled_count..] {
+        for settled in &member.ack_results[settled_count..] {
             let delivery = &settled.range;
             // In a new epoch a leader does not know the holders, and confirms records that another member finished.
-            let is_sure = self.is_by_leader(world, delivery);
-            let key = (reading.config.group.clone(), delivery.partition.clone());
+            let is_sure = self.is_from_current_leader(world, delivery);
+            let key = (member.config.group.clone(), delivery.partition.clone());
             let records = self.partitions.entry(key).or_default();
-            if is_sure && settled.outcome == AckOutcome::Stored {
+            if is_sure && settled.outcome == ShareAckStatus::Stored {
                 records.first = Some(records.first.map_or(delivery.first, |first| first.min(delivery.first)));
             }
             for offset in (delivery.first..=delivery.last).filter(|_| settled.ack_type == AcknowledgeType::Accept) {
                 let is_again = match settled.outcome {
-                    AckOutcome::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
-                    AckOutcome::Stored | AckOutcome::Unknown => {
+                    ShareAckStatus::Stored if is_sure => records.accepted.insert(offset, settled.at_ms).is_some(),
+                    ShareAckStatus::Stored | ShareAckStatus::Unknown => {
                         records.unknown.insert(offset);
                         false
                     }
-                    AckOutcome::Invalid => false,
+                    ShareAckStatus::Invalid => false,
                 };
                 if is_again {
                     let what = format!("the record at {offset} of {} is accepted twice", delivery.partition);
-                    return Err(Violation { rule: ACCEPTED_ONCE, what });
+                    return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
                 }
             }
         }
-        self.checked.insert(client.id(), (reading.delivered.len(), reading.settled.len()));
+        self.checked.insert(client.id(), (member.delivered.len(), member.ack_results.len()));
         Ok(())
     }
 
@@ -135,9 +135,9 @@ impl ShareGroupChecker {
         &mut self,
         world: &World,
         client: &SimClient,
-        reading: &SimShareMember,
-        delivery: &AcquiredRange,
-    ) -> Result<(), Violation> {
+        member: &SimShareMember,
+        delivery: &AcquiredOffsetRange,
+    ) -> Result<(), RuleViolation> {
         let partition_key = partition_id(delivery);
         if !self.terms.contains_key(&(delivery.broker, partition_key)) {
             self.record_term(world, delivery.broker, partition_key);
@@ -145,41 +145,41 @@ impl ShareGroupChecker {
         if let Some(connection) = client.connections.plain_connection(delivery.broker) {
             self.connections.entry((client.id(), delivery.broker, delivery.session)).or_insert(connection.id);
         }
-        if !self.is_by_leader(world, delivery) {
+        if !self.is_from_current_leader(world, delivery) {
             return Ok(());
         }
-        let key = (reading.config.group.clone(), delivery.partition.clone());
+        let key = (member.config.group.clone(), delivery.partition.clone());
         let records = self.partitions.entry(key).or_default();
         let mut accepted = records.accepted.range(delivery.first..=delivery.last);
         let again = accepted.find(|(_, at_ms)| **at_ms < delivery.requested_ms).map(|(offset, _)| *offset);
         if let Some(offset) = again {
             let what =
                 format!("the record at {offset} of {} is given out although it was accepted", delivery.partition);
-            return Err(Violation { rule: ACCEPTED_ONCE, what });
+            return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
         }
         let now_ms = world.now.as_millis();
         let others = std::iter::once(client).chain(world.clients.values().filter(|other| other.id() != client.id()));
         for other in others {
-            let Some(theirs) = other.as_share_member().filter(|theirs| theirs.config.group == reading.config.group)
+            let Some(theirs) = other.as_share_member().filter(|theirs| theirs.config.group == member.config.group)
             else {
                 continue;
             };
-            let has = |held: &&AcquiredRange| {
+            let has = |held: &&AcquiredOffsetRange| {
                 let is_same = (other.id(), held.session, held.requested_ms)
                     == (client.id(), delivery.session, delivery.requested_ms);
                 !is_same
                     && (held.partition == delivery.partition && held.broker == delivery.broker)
                     && held.first <= delivery.last
                     && delivery.first <= held.last
-                    && now_ms < held.until_ms
-                    && self.is_connected(world, other, held)
-                    && self.is_by_leader(world, held)
+                    && now_ms < held.locked_until_ms
+                    && self.is_session_open(world, other, held)
+                    && self.is_from_current_leader(world, held)
             };
-            if let Some(held) = theirs.held().iter().find(has) {
+            if let Some(held) = theirs.unacknowledged().iter().find(has) {
                 let (partition, id, first, last) = (&delivery.partition, other.id().0, held.first, held.last);
                 let what =
                     format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);
-                return Err(Violation { rule: ONE_MEMBER, what });
+                return Err(RuleViolation { rule: ONE_MEMBER, what });
             }
         }
         Ok(())
@@ -187,7 +187,7 @@ impl ShareGroupChecker {
 
     /// Whether the session in which a member received records continues: its end releases them. A late request from an
     /// earlier connection can end it, without the member's knowledge.
-    fn is_connected(&self, world: &World, client: &SimClient, held: &AcquiredRange) -> bool {
+    fn is_session_open(&self, world: &World, client: &SimClient, held: &AcquiredOffsetRange) -> bool {
         let then = self.connections.get(&(client.id(), held.broker, held.session));
         let (now, node) = (client.connections.plain_connection(held.broker), &world.nodes[&held.broker]);
         let has_session = |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
@@ -195,17 +195,17 @@ impl ShareGroupChecker {
     }
 
     /// After healing, when every group is done with all records.
-    pub(super) fn check_final(&self, history: &CommitHistory) -> Result<(), Violation> {
+    pub(super) fn check_final(&self, history: &CommittedLog) -> Result<(), RuleViolation> {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
-            let topics: BTreeSet<TopicId> = history.topics_named(&partition.topic).collect();
+            let topics: BTreeSet<TopicId> = history.topic_ids_by_name(&partition.topic).collect();
             let is_it = |id: &PartitionId| topics.contains(&id.topic) && id.partition == partition.partition;
             for (_, batches) in history.partitions().filter(|(id, _)| is_it(id)) {
                 let offsets = batches.iter().flat_map(|batch| batch.header.base_offset..batch.header.next_offset());
                 let is_done = |offset: &i64| records.accepted.contains_key(offset) || records.unknown.contains(offset);
                 if let Some(offset) = offsets.filter(|offset| *offset >= first).find(|offset| !is_done(offset)) {
                     let what = format!("no member of {group} ever accepted the record at {offset} of {partition}");
-                    return Err(Violation { rule: ACCEPTED_ONCE, what });
+                    return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
                 }
             }
         }

@@ -1,32 +1,32 @@
-//! StrongIsr: below a leader's high watermark every member of the controller's ISR has identical records (`StrongIsr`
+//! StrongIsr: below a leader's high watermark every member of the controller's ISR has identical records (`StrongIsrChecker`
 //! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
 //! is removed from the ISR (KIP-966).
 
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::check::history::NewCommits;
-use crate::sim::check::{CommitHistory, Violation};
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
 
 /// How many power losses a broker had before it joined each ISR.
 #[derive(Debug, Clone, Default)]
-pub struct StrongIsr {
+pub struct StrongIsrChecker {
     joined_after: BTreeMap<(PartitionId, BrokerId), u32>,
-    /// And before it registered.
+    /// How many power losses a broker had before it registered.
     registered_after: BTreeMap<BrokerId, u32>,
 }
 
-impl StrongIsr {
+impl StrongIsrChecker {
     pub(super) fn check(
         &mut self,
         metadata: &CommittedMetadata,
-        history: &CommitHistory,
+        history: &CommittedLog,
         world: &World,
-        outcome: &StepOutcome,
-        new_commits: &[NewCommits],
-    ) -> Result<(), Violation> {
+        outcome: &SimStepOutcome,
+        new_commits: &[NewlyCommitted],
+    ) -> Result<(), RuleViolation> {
         for event in &outcome.events {
             if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
                 self.registered_after.insert(broker, world.nodes[&broker].power_losses);
@@ -39,7 +39,7 @@ impl StrongIsr {
                 }
             }
         }
-        for NewCommits { partition, leader, from } in new_commits {
+        for NewlyCommitted { partition, leader, from } in new_commits {
             let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];
@@ -55,7 +55,7 @@ impl StrongIsr {
                     let what = format!(
                         "{partition}: committed at {offset} by broker {leader}, but {member} in the ISR lacks it"
                     );
-                    return Err(Violation { rule: "StrongIsr", what });
+                    return Err(RuleViolation { rule: "StrongIsr", what });
                 }
             }
         }

@@ -1,9 +1,9 @@
 //! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
@@ -14,13 +14,13 @@ use uuid::Uuid;
 
 /// Brokers after an unclean stop.
 #[derive(Debug, Clone, Default)]
-pub struct ValidIsrAndElr {
+pub struct IsrElrChecker {
     unclean: BTreeMap<BrokerId, Uuid>,
 }
 
-impl ValidIsrAndElr {
-    /// Notes starts after an unclean stop.
-    pub(super) fn record_starts(&mut self, world: &World, outcome: &StepOutcome) {
+impl IsrElrChecker {
+    /// Records starts after an unclean stop.
+    pub(super) fn record_unclean_starts(&mut self, world: &World, outcome: &SimStepOutcome) {
         let Some(id) = outcome.stepped else { return };
         for event in &outcome.events {
             match event.kind {
@@ -41,10 +41,10 @@ impl ValidIsrAndElr {
         metadata: &CommittedMetadata,
         before: &MetadataImage,
         stepped: Option<BrokerId>,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), RuleViolation> {
         let image = metadata.image();
         let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else { return Ok(()) };
-        let came_back: Vec<BrokerId> = image
+        let restarted: Vec<BrokerId> = image
             .brokers
             .iter()
             .filter(|(id, now)| before.brokers.get(id).is_none_or(|old| old.incarnation != now.incarnation))
@@ -53,7 +53,7 @@ impl ValidIsrAndElr {
             .collect();
         for (id, topic, state) in image.partitions() {
             check(image, cluster, &topic.name, id, state)?;
-            if let Some(wrong) = unclean_member(state, &came_back) {
+            if let Some(wrong) = unclean_member(state, &restarted) {
                 return Err(violation(&topic.name, id, state, &wrong));
             }
         }
@@ -61,7 +61,7 @@ impl ValidIsrAndElr {
     }
 }
 
-fn unclean_member(state: &PartitionState, came_back: &[BrokerId]) -> Option<String> {
-    let member = came_back.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
+fn unclean_member(state: &PartitionState, restarted: &[BrokerId]) -> Option<String> {
+    let member = restarted.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
     Some(format!("broker {member} has just come back after an unclean stop"))
 }

@@ -1,5 +1,5 @@
 //! The connections of a simulated client, like `net/driver.rs` over TCP: one to each broker, another one to
-//! a coordinator, and those of a second machine. The first request on each is ApiVersions. A request without a response
+//! a coordinator, and those of its producer, if it has one. The first request on each is ApiVersions. A request without a response
 //! in time closes its connection. Responses arrive in the order of the requests.
 //!
 //! Invariant: every request ends exactly once, with a response or with the end of its connection.
@@ -14,24 +14,24 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The call id of ApiVersions: machines count their calls from 1.
+/// The call id of ApiVersions: clients count their calls from 1.
 pub const API_VERSIONS_CALL_ID: u64 = 0;
 
 /// Where a call goes: to a broker, or to it as a coordinator, on another connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConnectionKey {
+pub struct SimConnectionKey {
     pub broker: BrokerId,
-    kind: ConnectionKind,
+    kind: SimConnectionKind,
 }
 
 /// Which of a client's connections to a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ConnectionKind {
+pub enum SimConnectionKind {
     /// For all other requests.
     Plain,
     /// For requests to a coordinator.
     Coordinator,
-    /// Of a second machine, which has its own connections.
+    /// For the producer of a client that also consumes, which has its own connections.
     Second,
 }
 
@@ -59,9 +59,9 @@ impl SimConnection {
         SimConnection { id, incarnation, versions: None, queued, in_flight, last_arrival: Instant::ZERO }
     }
 
-    /// When a message arrives: at `alone`, but not before the previous one.
-    pub fn next_arrival(&mut self, alone: Instant) -> Instant {
-        self.last_arrival = alone.max(Instant(self.last_arrival.0 + 1));
+    /// When a message arrives: at `earliest`, but not before the previous one.
+    pub fn next_arrival(&mut self, earliest: Instant) -> Instant {
+        self.last_arrival = earliest.max(Instant(self.last_arrival.0 + 1));
         self.last_arrival
     }
 
@@ -80,35 +80,35 @@ impl SimConnection {
 
 /// A client's connections.
 #[derive(Debug, Clone)]
-pub struct ConnectionPool {
+pub struct SimConnectionPool {
     bootstrap: Vec<BrokerId>,
     addresses: BTreeSet<BrokerId>,
-    connections: BTreeMap<ConnectionKey, SimConnection>,
-    deadlines: BTreeMap<u64, (Instant, ConnectionKey)>,
+    connections: BTreeMap<SimConnectionKey, SimConnection>,
+    deadlines: BTreeMap<u64, (Instant, SimConnectionKey)>,
     rotation: AddressRotation,
 }
 
-impl ConnectionPool {
+impl SimConnectionPool {
     /// A client that knows these brokers' addresses.
-    pub fn new(bootstrap: Vec<BrokerId>) -> ConnectionPool {
+    pub fn new(bootstrap: Vec<BrokerId>) -> SimConnectionPool {
         let (addresses, connections, deadlines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-        ConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
+        SimConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
     }
 
-    /// Adds addresses that a machine has learned.
+    /// Adds addresses from a client's metadata.
     pub fn add_addresses(&mut self, addresses: Vec<(BrokerId, String, u16)>) {
         self.addresses.extend(addresses.into_iter().map(|(broker, _, _)| broker));
     }
 
     /// Where a call goes; `None` if the broker's address is not known.
-    pub fn route(&mut self, to: RequestTarget, is_second: bool) -> Option<ConnectionKey> {
-        let plain = if is_second { ConnectionKind::Second } else { ConnectionKind::Plain };
+    pub fn route(&mut self, to: RequestTarget, is_second: bool) -> Option<SimConnectionKey> {
+        let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
-            RequestTarget::Any => return self.any_broker().map(|broker| ConnectionKey { broker, kind: plain }),
+            RequestTarget::Any => return self.any_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
             RequestTarget::Broker(broker) => (broker, plain),
-            RequestTarget::Coordinator(broker) => (broker, ConnectionKind::Coordinator),
+            RequestTarget::Coordinator(broker) => (broker, SimConnectionKind::Coordinator),
         };
-        self.addresses.contains(&broker).then_some(ConnectionKey { broker, kind })
+        self.addresses.contains(&broker).then_some(SimConnectionKey { broker, kind })
     }
 
     fn any_broker(&mut self) -> Option<BrokerId> {
@@ -118,38 +118,38 @@ impl ConnectionPool {
     }
 
     /// The connection to a broker.
-    pub fn connection(&mut self, key: ConnectionKey) -> Option<&mut SimConnection> {
+    pub fn connection(&mut self, key: SimConnectionKey) -> Option<&mut SimConnection> {
         self.connections.get_mut(&key)
     }
 
     /// The plain connection to a broker, if there is one.
     pub fn plain_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
-        self.connections.get(&ConnectionKey { broker, kind: ConnectionKind::Plain })
+        self.connections.get(&SimConnectionKey { broker, kind: SimConnectionKind::Plain })
     }
 
     /// All connections with their routes.
-    pub fn connections(&self) -> impl Iterator<Item = (ConnectionKey, &SimConnection)> {
+    pub fn connections(&self) -> impl Iterator<Item = (SimConnectionKey, &SimConnection)> {
         self.connections.iter().map(|(key, connection)| (*key, connection))
     }
 
     /// Adds a new connection.
-    pub fn open(&mut self, key: ConnectionKey, connection: SimConnection) {
+    pub fn open(&mut self, key: SimConnectionKey, connection: SimConnection) {
         self.connections.insert(key, connection);
     }
 
     /// The route of an open connection.
-    pub fn key_of(&self, id: ConnectionId) -> Option<ConnectionKey> {
+    pub fn key_of(&self, id: ConnectionId) -> Option<SimConnectionKey> {
         self.connections().find(|(_, connection)| connection.id == id).map(|(key, _)| key)
     }
 
     /// Whether a connection to a broker was closed and replaced by a newer one.
-    pub fn has_newer(&self, broker: BrokerId, than: ConnectionId) -> bool {
+    pub fn has_newer_connection(&self, broker: BrokerId, than: ConnectionId) -> bool {
         let here = || self.connections().filter(|(key, _)| key.broker == broker).map(|(_, other)| other.id);
         here().all(|other| other != than) && here().any(|other| other > than)
     }
 
     /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
-    pub fn enqueue(&mut self, now: Instant, key: ConnectionKey, call: &OutgoingRequest) -> bool {
+    pub fn enqueue(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingRequest) -> bool {
         let connection = self.connections.get_mut(&key).expect("a call goes to an open connection");
         if call.expects_response {
             connection.in_flight.push_back((call.id, None));
@@ -167,7 +167,7 @@ impl ConnectionPool {
     }
 
     /// Stores the versions. Returns the calls that waited for them.
-    pub fn on_api_versions(&mut self, key: ConnectionKey, response: &Response) -> Vec<OutgoingRequest> {
+    pub fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingRequest> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
         let Response::ApiVersions(response) = response else { return Vec::new() };
         let range = |api: &kafka_protocol::messages::api_versions_response::ApiVersion| {
@@ -178,7 +178,12 @@ impl ConnectionPool {
     }
 
     /// Adds a response. Returns the responses that are due now, in order.
-    pub fn on_response(&mut self, key: ConnectionKey, call: u64, response: Box<Response>) -> Vec<(u64, Box<Response>)> {
+    pub fn on_response(
+        &mut self,
+        key: SimConnectionKey,
+        call: u64,
+        response: Box<Response>,
+    ) -> Vec<(u64, Box<Response>)> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
         if let Some(slot) = connection.in_flight.iter_mut().find(|(waiting, _)| *waiting == call) {
             slot.1 = Some(response);
@@ -193,7 +198,7 @@ impl ConnectionPool {
     }
 
     /// Removes a call that cannot be sent.
-    pub fn cancel(&mut self, key: ConnectionKey, call: u64) {
+    pub fn cancel(&mut self, key: SimConnectionKey, call: u64) {
         self.deadlines.remove(&call);
         if let Some(connection) = self.connections.get_mut(&key) {
             connection.in_flight.retain(|(waiting, _)| *waiting != call);
@@ -201,7 +206,7 @@ impl ConnectionPool {
     }
 
     /// Removes a connection. Returns it with the calls that failed.
-    pub fn close(&mut self, key: ConnectionKey) -> Option<(SimConnection, Vec<u64>)> {
+    pub fn close(&mut self, key: SimConnectionKey) -> Option<(SimConnection, Vec<u64>)> {
         let connection = self.connections.remove(&key)?;
         self.rotation.on_connection_closed();
         let calls: Vec<u64> = connection.in_flight.iter().map(|(call, _)| *call).collect();
@@ -210,7 +215,7 @@ impl ConnectionPool {
     }
 
     /// The route of a call that has timed out.
-    pub fn timed_out(&self, now: Instant) -> Option<ConnectionKey> {
+    pub fn timed_out_connection(&self, now: Instant) -> Option<SimConnectionKey> {
         self.deadlines.values().find(|(deadline, _)| *deadline <= now).map(|(_, key)| *key)
     }
 

@@ -2,10 +2,10 @@
 //!
 //! When the producers have ended, it reads until the ledger has seen every acknowledged record.
 
-use super::{ClientContext, ProcessedRecord, TransferLeg};
+use super::{BankTransferLeg, ClientContext, ProcessorOutput};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::position_tracker::PositionTracker;
+use kafkarium_observer::ledger::position_tracker::ConsumerPositionTracker;
 
 /// The longest wait of a fetch, in milliseconds.
 const FETCH_MAX_WAIT_MS: u32 = 500;
@@ -18,7 +18,7 @@ const SETTLING_MS: u64 = 100;
 
 /// What to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReaderConfig {
+pub struct SimConsumerConfig {
     /// The topics, all of their partitions.
     pub topics: Vec<String>,
     /// Where to start.
@@ -36,18 +36,18 @@ pub struct ReaderConfig {
 
 /// A committed record that a rule checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CheckedRecord {
+pub enum TxnRecordPayload {
     /// One side of a transfer.
-    Transfer(TransferLeg),
+    Transfer(BankTransferLeg),
     /// The result of another record.
-    Processed(ProcessedRecord),
+    Processed(ProcessorOutput),
 }
 
 /// A simulated consumer without a group that reports what it reads to the ledger.
 #[derive(Debug, Clone)]
 pub struct SimConsumer {
     pub(super) client: Consumer,
-    follower: Option<PositionTracker>,
+    follower: Option<ConsumerPositionTracker>,
     pub(super) begins_at: Instant,
     pub(super) until: Instant,
     pub(super) is_done: bool,
@@ -57,14 +57,14 @@ pub struct SimConsumer {
     /// How many records it has read.
     pub records: u64,
     /// The records that it read with read_committed, with partition and offset.
-    pub checked_records: Vec<(i32, i64, CheckedRecord)>,
+    pub checked_records: Vec<(i32, i64, TxnRecordPayload)>,
     committed_topic: Option<String>,
 }
 
 impl SimConsumer {
     /// A client that has read nothing.
-    pub fn new(config: ReaderConfig) -> SimConsumer {
-        let usual = ConsumerOptions::default();
+    pub fn new(config: SimConsumerConfig) -> SimConsumer {
+        let defaults = ConsumerOptions::default();
         let options = ConsumerOptions {
             start: config.start,
             max_wait_ms: FETCH_MAX_WAIT_MS,
@@ -73,14 +73,14 @@ impl SimConsumer {
             metadata_max_age_ms: if config.rack.is_some() {
                 FOLLOWER_METADATA_AGE_MS
             } else {
-                usual.metadata_max_age_ms
+                defaults.metadata_max_age_ms
             },
             rack: config.rack,
-            ..usual
+            ..defaults
         };
         SimConsumer {
             client: Consumer::new(&config.topics, options),
-            follower: config.is_tracked.then(PositionTracker::default),
+            follower: config.is_tracked.then(ConsumerPositionTracker::default),
             begins_at: config.begins_at,
             until: config.until,
             is_done: false,
@@ -121,9 +121,9 @@ impl SimConsumer {
         if self.committed_topic.is_some() {
             let checked_records = records.iter().filter_map(|read| {
                 let value = read.record.value.as_deref()?;
-                let checked = TransferLeg::decode(value)
-                    .map(CheckedRecord::Transfer)
-                    .or_else(|| ProcessedRecord::decode(value).map(CheckedRecord::Processed))?;
+                let checked = BankTransferLeg::decode(value)
+                    .map(TxnRecordPayload::Transfer)
+                    .or_else(|| ProcessorOutput::decode(value).map(TxnRecordPayload::Processed))?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);
@@ -141,7 +141,7 @@ impl SimConsumer {
         let since = *self.quiet_since.get_or_insert(cx.now);
         // A transaction's markers are written after the response to EndTxn.
         let is_settled =
-            self.committed_topic.is_none() || self.client.is_settled_since(since.plus_millis(SETTLING_MS).as_millis());
+            self.committed_topic.is_none() || self.client.is_stable_since(since.plus_millis(SETTLING_MS).as_millis());
         self.is_done = has_all && is_settled && self.client.is_at_end();
     }
 }

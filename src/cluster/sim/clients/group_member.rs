@@ -8,12 +8,12 @@
 
 use super::processor::TransactionalProcessor;
 use super::{ClientContext, SimClientId};
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::assignor::Assignor;
-use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
+use kafkarium_client::member::assignor::PartitionAssignor;
+use kafkarium_client::member::{GroupProtocolChoice, MemberOptions, MembershipEvent};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_client::transaction::TransactionOptions;
+use kafkarium_client::transaction::TxnProducerOptions;
 use kafkarium_client::{Client, ConsumerErrorKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -51,7 +51,7 @@ pub enum RebalanceProtocol {
 
 /// A member's settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberConfig {
+pub struct SimMemberConfig {
     pub group: String,
     /// The topics that it reads.
     pub topics: Vec<String>,
@@ -81,7 +81,7 @@ pub struct MemberConfig {
 
 /// A committed offset that a member knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KnownOffset {
+pub struct ObservedCommit {
     pub partition: TopicPartition,
     /// The member's generation or epoch.
     pub generation: i32,
@@ -104,7 +104,7 @@ pub struct OwnedPartitions<'a> {
 }
 
 #[derive(Debug, Clone)]
-enum MemberClient {
+enum GroupWorker {
     Consumer(Box<GroupConsumer>),
     Processor(Box<TransactionalProcessor>),
 }
@@ -113,10 +113,10 @@ enum MemberClient {
 #[derive(Debug, Clone)]
 pub struct SimGroupMember {
     /// Its settings.
-    pub config: MemberConfig,
+    pub config: SimMemberConfig,
     client: SimClientId,
     rng: Prng,
-    worker: Option<MemberClient>,
+    worker: Option<GroupWorker>,
     /// How often it has started.
     starts: u32,
     /// When it joins or leaves next.
@@ -131,7 +131,7 @@ pub struct SimGroupMember {
     quiet_since: Option<Instant>,
     pub(super) violation: Option<String>,
     /// The committed offsets that it got, in order.
-    pub known_offsets: Vec<KnownOffset>,
+    pub known_offsets: Vec<ObservedCommit>,
     known: BTreeMap<TopicPartition, i64>,
     /// How many records it has taken.
     pub records: u64,
@@ -139,7 +139,7 @@ pub struct SimGroupMember {
 
 impl SimGroupMember {
     /// A member that has not joined yet.
-    pub fn new(client: SimClientId, config: MemberConfig, rng: Prng) -> SimGroupMember {
+    pub fn new(client: SimClientId, config: SimMemberConfig, rng: Prng) -> SimGroupMember {
         let next_change_at = config.from;
         SimGroupMember {
             config,
@@ -174,21 +174,21 @@ impl SimGroupMember {
     pub fn owned_partitions(&self) -> Option<OwnedPartitions<'_>> {
         let member = self.consumer()?.member();
         let generation = member.valid_generation()?;
-        let MemberConfig { group, is_mixed, .. } = &self.config;
+        let SimMemberConfig { group, is_mixed, .. } = &self.config;
         Some(OwnedPartitions { group, member: member.id(), generation, is_mixed: *is_mixed, owned: member.owned() })
     }
 
     fn consumer(&self) -> Option<&GroupConsumer> {
         match self.worker.as_ref()? {
-            MemberClient::Consumer(consumer) => Some(consumer),
-            MemberClient::Processor(processor) => Some(&processor.consumer),
+            GroupWorker::Consumer(consumer) => Some(consumer),
+            GroupWorker::Processor(processor) => Some(&processor.consumer),
         }
     }
 
     pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
-            MemberClient::Consumer(consumer) => Some(consumer.as_mut()),
-            MemberClient::Processor(processor) => Some(processor.as_mut()),
+            GroupWorker::Consumer(consumer) => Some(consumer.as_mut()),
+            GroupWorker::Processor(processor) => Some(processor.as_mut()),
         }
     }
 
@@ -205,7 +205,7 @@ impl SimGroupMember {
     }
 
     /// Makes it leave its group for good.
-    pub fn retire(&mut self) {
+    pub fn leave_permanently(&mut self) {
         self.is_retired = true;
         self.next_change_at = Instant::ZERO;
     }
@@ -227,11 +227,11 @@ impl SimGroupMember {
             let consumer = self.consumer()?;
             let is_in = consumer.member().valid_generation().is_some();
             let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
-            let is_at_end = consumer.is_at_end() && consumer.is_settled_since(settled_ms);
+            let is_at_end = consumer.is_at_end() && consumer.is_stable_since(settled_ms);
             let is_at_end = consumer.member().owned().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                MemberClient::Consumer(consumer) => consumer.member().is_committed(),
-                MemberClient::Processor(processor) => processor.is_idle(),
+                GroupWorker::Consumer(consumer) => consumer.member().is_committed(),
+                GroupWorker::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
         };
@@ -257,13 +257,13 @@ impl SimGroupMember {
         }
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
-            if let Some(MemberClient::Consumer(consumer)) = &mut self.worker {
+            if let Some(GroupWorker::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
         if self.works_until.is_none()
             && !self.is_leaving
-            && let Some(MemberClient::Processor(processor)) = &mut self.worker
+            && let Some(GroupWorker::Processor(processor)) = &mut self.worker
         {
             processor.begin_transaction(cx.wall);
         }
@@ -271,8 +271,8 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(MemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
-            Some(MemberClient::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(GroupWorker::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(GroupWorker::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
             None => {}
         }
     }
@@ -309,7 +309,7 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(MemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(GroupWorker::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -320,23 +320,25 @@ impl SimGroupMember {
         }
     }
 
-    fn start_client(&mut self) -> MemberClient {
+    fn start_client(&mut self) -> GroupWorker {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
-            RebalanceProtocol::Eager | RebalanceProtocol::Cooperative => MemberProtocol::Classic,
-            RebalanceProtocol::Consumer => {
-                MemberProtocol::Consumer { member_id: format!("{}-{}-{}", config.group, self.client.0, self.starts) }
-            }
+            RebalanceProtocol::Eager | RebalanceProtocol::Cooperative => GroupProtocolChoice::Classic,
+            RebalanceProtocol::Consumer => GroupProtocolChoice::Consumer {
+                member_id: format!("{}-{}-{}", config.group, self.client.0, self.starts),
+            },
         };
         let assignors = match config.rebalance_protocol {
-            RebalanceProtocol::Cooperative => vec![Assignor::CooperativeSticky],
-            RebalanceProtocol::Eager | RebalanceProtocol::Consumer => vec![Assignor::Range, Assignor::RoundRobin],
+            RebalanceProtocol::Cooperative => vec![PartitionAssignor::CooperativeSticky],
+            RebalanceProtocol::Eager | RebalanceProtocol::Consumer => {
+                vec![PartitionAssignor::Range, PartitionAssignor::RoundRobin]
+            }
         };
         let member = MemberOptions {
             protocol,
             assignors,
-            instance: config.instance.clone(),
+            instance_id: config.instance.clone(),
             session_timeout_ms: config.session_timeout_ms,
             heartbeat_interval_ms: config.session_timeout_ms / 4,
             rebalance_timeout_ms: config.rebalance_timeout_ms,
@@ -346,21 +348,21 @@ impl SimGroupMember {
         let options = ConsumerOptions {
             max_wait_ms: FETCH_MAX_WAIT_MS,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
-            reset: OffsetReset::Earliest,
+            reset: OffsetResetStrategy::Earliest,
             read_committed: true,
             ..ConsumerOptions::default()
         };
         let consumer = GroupConsumer::new(member, options);
         match &config.output {
-            None => MemberClient::Consumer(Box::new(consumer)),
+            None => GroupWorker::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
-                let options = TransactionOptions {
+                let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
                     transaction_timeout_ms: i32::try_from(config.session_timeout_ms).expect("a few seconds"),
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
-                MemberClient::Processor(Box::new(TransactionalProcessor::new(
+                GroupWorker::Processor(Box::new(TransactionalProcessor::new(
                     consumer,
                     options,
                     config.group.clone(),
@@ -378,7 +380,7 @@ impl SimGroupMember {
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
-            MemberClient::Consumer(consumer) => {
+            GroupWorker::Consumer(consumer) => {
                 let (events, errors) = (consumer.take_events(), consumer.take_errors());
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
@@ -387,7 +389,7 @@ impl SimGroupMember {
                 }
                 (events, errors, taken.len())
             }
-            MemberClient::Processor(processor) => {
+            GroupWorker::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.collect_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.take_batch() } else { 0 };
@@ -423,13 +425,13 @@ impl SimGroupMember {
     }
 
     /// Stores the committed offsets that it got.
-    fn record_events(&mut self, events: &[MemberEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    fn record_events(&mut self, events: &[MembershipEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
         for event in events {
             match event {
-                MemberEvent::Joined { generation, partitions } => {
+                MembershipEvent::Joined { generation, partitions } => {
                     trace(format_args!("is in generation {generation} of {} with {partitions}", self.config.group));
                 }
-                MemberEvent::Assigned(assigned) => {
+                MembershipEvent::Assigned(assigned) => {
                     let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
                     for (partition, position) in assigned {
                         let offset = position.map(|position| position.offset);
@@ -442,24 +444,24 @@ impl SimGroupMember {
                         let fetched =
                             self.consumer().and_then(|consumer| consumer.member().fetched_offsets(&partition));
                         let offset = fetched.filter(|offset| *offset >= 0);
-                        self.known_offsets.push(KnownOffset { partition, generation, offset, is_fetched: true });
+                        self.known_offsets.push(ObservedCommit { partition, generation, offset, is_fetched: true });
                     }
                 }
-                MemberEvent::Revoked(partitions) | MemberEvent::Lost(partitions) => {
+                MembershipEvent::Revoked(partitions) | MembershipEvent::Lost(partitions) => {
                     trace(format_args!("gives up {} partitions", partitions.len()));
                 }
-                MemberEvent::Warning(what) => trace(format_args!("{what}")),
+                MembershipEvent::Warning(what) => trace(format_args!("{what}")),
             }
         }
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
-            Some(MemberClient::Consumer(consumer)) => consumer
+            Some(GroupWorker::Consumer(consumer)) => consumer
                 .member()
                 .committed()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
-            Some(MemberClient::Processor(processor)) => {
+            Some(GroupWorker::Processor(processor)) => {
                 let Some((generation, positions)) = processor.take_committed() else { return };
-                let known_offsets = positions.into_iter().map(|(partition, position)| KnownOffset {
+                let known_offsets = positions.into_iter().map(|(partition, position)| ObservedCommit {
                     partition,
                     generation,
                     offset: Some(position.offset),
@@ -473,7 +475,12 @@ impl SimGroupMember {
         self.known.retain(|partition, _| committed.iter().any(|(known, _)| known == partition));
         for (partition, offset) in committed {
             if self.known.insert(partition.clone(), offset) != Some(offset) {
-                self.known_offsets.push(KnownOffset { partition, generation, offset: Some(offset), is_fetched: false });
+                self.known_offsets.push(ObservedCommit {
+                    partition,
+                    generation,
+                    offset: Some(offset),
+                    is_fetched: false,
+                });
             }
         }
     }

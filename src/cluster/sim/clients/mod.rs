@@ -1,4 +1,4 @@
-//! The clients of a simulated cluster: they create topics, write records at a steady rate, and read everything. Each wraps one of the machines of
+//! The clients of a simulated cluster: they create topics, write records at a steady rate, and read everything. Each wraps one of the state machines of
 //! `client/`, which a live host drives over TCP.
 //!
 //! Invariants: every record has a ledger tag and a unique value. Only guaranteed records are tracked (`acks=all` with an idempotent producer). The
@@ -19,25 +19,25 @@ mod share_member;
 mod topic_creator;
 mod transfer_producer;
 
-pub use commanded::{CommandClient, SimOneShotProducer};
-pub use consumer::{CheckedRecord, ReaderConfig, SimConsumer};
-pub use group_member::{KnownOffset, MemberConfig, OwnedPartitions, RebalanceProtocol, SimGroupMember};
-pub use operator::{OperatorConfig, SimOperator};
-pub use processor::ProcessedRecord;
-pub use producer::{AckedBatch, ProducerLoad, SimProducer};
-pub use random_committer::RandomCommitter;
+pub use commanded::{SimOneShotProducer, SimWorkloadClient};
+pub use consumer::{SimConsumer, SimConsumerConfig, TxnRecordPayload};
+pub use group_member::{ObservedCommit, OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberConfig};
+pub use operator::{SimAdminClient, SimAdminConfig};
+pub use processor::ProcessorOutput;
+pub use producer::{AckedBatch, SimProducer, SimProducerConfig};
+pub use random_committer::RandomOffsetCommitter;
 pub use share_member::{ShareMemberConfig, SimShareMember};
-pub use topic_creator::{NewTopic, TopicCreator};
-pub use transfer_producer::{TransferConfig, TransferLeg, TransferProducer};
+pub use topic_creator::{NewTopic, SimTopicCreator};
+pub use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
-use crate::sim::clients::connections::ConnectionPool;
+use crate::sim::clients::connections::SimConnectionPool;
 use kafkarium_client::{Client, RequestResult};
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_observer::ledger::Ledger;
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
 
-/// The group of `RandomCommitter`: its offsets are committed and deleted at random, and only have to match the log.
+/// The group of `RandomOffsetCommitter`: its offsets are committed and deleted at random, and only have to match the log.
 pub const RANDOM_COMMITS_GROUP: &str = "loose";
 
 /// The group of the members that a seed draws: its offsets are never reset.
@@ -49,27 +49,27 @@ pub struct SimClientId(pub u32);
 
 /// What a client does.
 #[derive(Debug, Clone)]
-pub enum ClientRole {
+pub enum SimClientRole {
     /// Creates topics.
-    TopicCreator(Box<TopicCreator>),
+    TopicCreator(Box<SimTopicCreator>),
     /// Writes.
     Producer(Box<SimProducer>),
     /// Writes in transactions.
-    TransferProducer(Box<TransferProducer>),
+    TransferProducer(Box<BankTransferProducer>),
     Consumer(Box<SimConsumer>),
     /// Was started by a command.
-    Command(CommandClient),
+    Command(SimWorkloadClient),
     /// Reads as a member of a group.
     GroupMember(Box<SimGroupMember>),
     /// Reads as a member of a share group.
     ShareMember(Box<SimShareMember>),
     /// Commits offsets at random.
-    OffsetCommitter(Box<RandomCommitter>),
+    OffsetCommitter(Box<RandomOffsetCommitter>),
     /// Moves partitions, and deletes records and topics.
-    Operator(Box<SimOperator>),
+    Operator(Box<SimAdminClient>),
 }
 
-/// What a client knows of the simulated cluster at its turn.
+/// What a client knows of the simulated cluster when it is polled.
 pub struct ClientContext<'a> {
     /// The virtual time.
     pub now: Instant,
@@ -87,8 +87,8 @@ pub struct ClientContext<'a> {
 #[derive(Debug, Clone)]
 pub struct SimClient {
     id: SimClientId,
-    pub role: ClientRole,
-    pub connections: ConnectionPool,
+    pub role: SimClientRole,
+    pub connections: SimConnectionPool,
     /// Its process is paused; what arrives waits.
     pub is_paused: bool,
     /// The extra delay of all messages between it and the brokers.
@@ -100,11 +100,11 @@ pub struct SimClient {
 
 impl SimClient {
     /// A client that has done nothing yet and knows some brokers.
-    pub fn new(id: SimClientId, role: ClientRole, bootstrap: Vec<BrokerId>) -> SimClient {
+    pub fn new(id: SimClientId, role: SimClientRole, bootstrap: Vec<BrokerId>) -> SimClient {
         SimClient {
             id,
             role,
-            connections: ConnectionPool::new(bootstrap),
+            connections: SimConnectionPool::new(bootstrap),
             is_paused: false,
             delay: Duration::ZERO,
             drops_responses: false,
@@ -118,31 +118,31 @@ impl SimClient {
 
     /// Its client id; clients that a seed draws have none.
     pub fn client_id(&self) -> Option<&str> {
-        if let ClientRole::Command(commanded) = &self.role { Some(commanded.client_id()) } else { None }
+        if let SimClientRole::Command(commanded) = &self.role { Some(commanded.client_id()) } else { None }
     }
 
     /// The client of a command, if it is one.
-    pub fn as_command(&self) -> Option<&CommandClient> {
-        if let ClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
+    pub fn as_command(&self) -> Option<&SimWorkloadClient> {
+        if let SimClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
     }
 
     /// The same, to be changed.
-    pub fn as_command_mut(&mut self) -> Option<&mut CommandClient> {
-        if let ClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
+    pub fn as_command_mut(&mut self) -> Option<&mut SimWorkloadClient> {
+        if let SimClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
     }
 
     /// The producer, if it is one.
     pub fn as_producer(&self) -> Option<&SimProducer> {
         match &self.role {
-            ClientRole::Producer(producer) => Some(producer),
+            SimClientRole::Producer(producer) => Some(producer),
             _ => None,
         }
     }
 
     /// The operator, if it is one.
-    pub fn as_operator(&self) -> Option<&SimOperator> {
+    pub fn as_operator(&self) -> Option<&SimAdminClient> {
         match &self.role {
-            ClientRole::Operator(operator) => Some(operator),
+            SimClientRole::Operator(operator) => Some(operator),
             _ => None,
         }
     }
@@ -150,7 +150,7 @@ impl SimClient {
     /// The member of a group, if it is one.
     pub fn as_group_member(&self) -> Option<&SimGroupMember> {
         match &self.role {
-            ClientRole::GroupMember(member) => Some(member),
+            SimClientRole::GroupMember(member) => Some(member),
             _ => None,
         }
     }
@@ -158,7 +158,7 @@ impl SimClient {
     /// The member of a share group, if it is one.
     pub fn as_share_member(&self) -> Option<&SimShareMember> {
         match &self.role {
-            ClientRole::ShareMember(consumer) => Some(consumer),
+            SimClientRole::ShareMember(consumer) => Some(consumer),
             _ => None,
         }
     }
@@ -166,17 +166,17 @@ impl SimClient {
     /// Whether it is a member of a group and does not have to leave for good.
     pub fn stays_in_group(&self) -> bool {
         match &self.role {
-            ClientRole::GroupMember(member) => !member.is_retired(),
-            ClientRole::ShareMember(consumer) => !consumer.is_retired(),
+            SimClientRole::GroupMember(member) => !member.is_retired(),
+            SimClientRole::ShareMember(consumer) => !consumer.is_retired(),
             _ => false,
         }
     }
 
     /// Makes it leave its group for good, if it is in one.
-    pub fn retire(&mut self) {
+    pub fn leave_permanently(&mut self) {
         match &mut self.role {
-            ClientRole::GroupMember(member) => member.retire(),
-            ClientRole::ShareMember(consumer) => consumer.retire(),
+            SimClientRole::GroupMember(member) => member.leave_permanently(),
+            SimClientRole::ShareMember(consumer) => consumer.leave_permanently(),
             _ => {}
         }
     }
@@ -186,7 +186,7 @@ impl SimClient {
         self.as_group_member().is_some_and(SimGroupMember::is_processor)
     }
 
-    /// Whether a call is its second machine's, which has connections of its own.
+    /// Whether a call is its producer's, which has connections of its own.
     pub(super) fn is_producer_call(&self, call: u64) -> bool {
         self.is_processor() && SimGroupMember::is_producer_call(call)
     }
@@ -194,108 +194,110 @@ impl SimClient {
     /// How long it stalls from now on, if it has just decided to.
     pub(super) fn take_stall(&mut self) -> Option<Duration> {
         match &mut self.role {
-            ClientRole::GroupMember(member) => member.take_stall(),
+            SimClientRole::GroupMember(member) => member.take_stall(),
             _ => None,
         }
     }
 
     /// Whether it writes nothing any more, if it ever did.
-    pub fn is_quiet(&self, now: Instant) -> bool {
+    pub fn has_stopped_writing(&self, now: Instant) -> bool {
         match &self.role {
-            ClientRole::TopicCreator(_)
-            | ClientRole::Consumer(_)
-            | ClientRole::ShareMember(_)
-            | ClientRole::Command(_)
-            | ClientRole::Operator(_) => true,
-            ClientRole::Producer(_) | ClientRole::TransferProducer(_) | ClientRole::OffsetCommitter(_) => {
+            SimClientRole::TopicCreator(_)
+            | SimClientRole::Consumer(_)
+            | SimClientRole::ShareMember(_)
+            | SimClientRole::Command(_)
+            | SimClientRole::Operator(_) => true,
+            SimClientRole::Producer(_) | SimClientRole::TransferProducer(_) | SimClientRole::OffsetCommitter(_) => {
                 self.is_done(now)
             }
-            ClientRole::GroupMember(member) => !member.is_processor() || (member.is_retired() && member.is_done(now)),
+            SimClientRole::GroupMember(member) => {
+                !member.is_processor() || (member.is_retired() && member.is_done(now))
+            }
         }
     }
 
     /// A response that no correct cluster returns.
     pub fn violation(&self) -> Option<String> {
         match &self.role {
-            ClientRole::TopicCreator(_)
-            | ClientRole::OffsetCommitter(_)
-            | ClientRole::Command(_)
-            | ClientRole::Operator(_) => None,
-            ClientRole::Producer(producer) => producer.violation.clone(),
-            ClientRole::TransferProducer(transfers) => transfers.violation(),
-            ClientRole::Consumer(consumer) => consumer.violation.clone(),
-            ClientRole::GroupMember(member) => member.violation.clone(),
-            ClientRole::ShareMember(consumer) => consumer.violation.clone(),
+            SimClientRole::TopicCreator(_)
+            | SimClientRole::OffsetCommitter(_)
+            | SimClientRole::Command(_)
+            | SimClientRole::Operator(_) => None,
+            SimClientRole::Producer(producer) => producer.violation.clone(),
+            SimClientRole::TransferProducer(transfers) => transfers.violation(),
+            SimClientRole::Consumer(consumer) => consumer.violation.clone(),
+            SimClientRole::GroupMember(member) => member.violation.clone(),
+            SimClientRole::ShareMember(consumer) => consumer.violation.clone(),
         }
     }
 
     /// Ends its time: from now on it only finishes its work.
     pub fn wind_down(&mut self, now: Instant) {
         match &mut self.role {
-            ClientRole::TopicCreator(_) | ClientRole::Command(_) => {}
-            ClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
-            ClientRole::TransferProducer(transfers) => {
+            SimClientRole::TopicCreator(_) | SimClientRole::Command(_) => {}
+            SimClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
+            SimClientRole::TransferProducer(transfers) => {
                 transfers.config.until = transfers.config.until.min(now);
             }
-            ClientRole::Consumer(consumer) => consumer.until = consumer.until.min(now),
-            ClientRole::OffsetCommitter(committer) => committer.until = committer.until.min(now),
-            ClientRole::Operator(operator) => operator.config.until = operator.config.until.min(now),
-            ClientRole::GroupMember(member) => member.config.until = member.config.until.min(now),
-            ClientRole::ShareMember(consumer) => consumer.config.until = consumer.config.until.min(now),
+            SimClientRole::Consumer(consumer) => consumer.until = consumer.until.min(now),
+            SimClientRole::OffsetCommitter(committer) => committer.until = committer.until.min(now),
+            SimClientRole::Operator(operator) => operator.config.until = operator.config.until.min(now),
+            SimClientRole::GroupMember(member) => member.config.until = member.config.until.min(now),
+            SimClientRole::ShareMember(consumer) => consumer.config.until = consumer.config.until.min(now),
         }
     }
 
     /// What it still has to do; `None` when it is done.
     pub fn pending_work(&self, now: Instant) -> Option<String> {
         match &self.role {
-            ClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
-            ClientRole::Producer(producer) => {
-                (!producer.is_done(now)).then(|| format!("{} unacknowledged records", producer.unfinished()))
+            SimClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
+            SimClientRole::Producer(producer) => {
+                (!producer.is_done(now)).then(|| format!("{} unacknowledged records", producer.pending_count()))
             }
-            ClientRole::TransferProducer(transfers) => {
+            SimClientRole::TransferProducer(transfers) => {
                 (!transfers.is_done(now)).then(|| "a transaction under way".to_owned())
             }
-            ClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
+            SimClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
             // The command that started it ends it.
-            ClientRole::Command(_) => None,
-            ClientRole::GroupMember(member) => member.pending_work(now),
-            ClientRole::ShareMember(consumer) => consumer.pending_work(now),
-            ClientRole::OffsetCommitter(committer) => {
+            SimClientRole::Command(_) => None,
+            SimClientRole::GroupMember(member) => member.pending_work(now),
+            SimClientRole::ShareMember(consumer) => consumer.pending_work(now),
+            SimClientRole::OffsetCommitter(committer) => {
                 (!committer.is_done(now)).then(|| "a commit under way".to_owned())
             }
-            ClientRole::Operator(operator) => operator.pending_work(),
+            SimClientRole::Operator(operator) => operator.pending_work(),
         }
     }
 
     /// Whether it has nothing more to do.
     pub fn is_done(&self, now: Instant) -> bool {
         match &self.role {
-            ClientRole::TopicCreator(topics) => topics.is_done,
-            ClientRole::Producer(producer) => producer.is_done(now),
-            ClientRole::TransferProducer(transfers) => transfers.is_done(now),
-            ClientRole::Consumer(consumer) => consumer.is_done,
-            ClientRole::Command(commanded) => commanded.is_done(now),
-            ClientRole::GroupMember(member) => member.is_done(now),
-            ClientRole::ShareMember(consumer) => consumer.pending_work(now).is_none(),
-            ClientRole::OffsetCommitter(committer) => committer.is_done(now),
-            ClientRole::Operator(operator) => operator.is_done(),
+            SimClientRole::TopicCreator(topics) => topics.is_done,
+            SimClientRole::Producer(producer) => producer.is_done(now),
+            SimClientRole::TransferProducer(transfers) => transfers.is_done(now),
+            SimClientRole::Consumer(consumer) => consumer.is_done,
+            SimClientRole::Command(commanded) => commanded.is_done(now),
+            SimClientRole::GroupMember(member) => member.is_done(now),
+            SimClientRole::ShareMember(consumer) => consumer.pending_work(now).is_none(),
+            SimClientRole::OffsetCommitter(committer) => committer.is_done(now),
+            SimClientRole::Operator(operator) => operator.is_done(),
         }
     }
 
     /// Its state machine; `None` outside its time.
     pub(super) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
         match &mut self.role {
-            ClientRole::TopicCreator(topics) => Some(&mut topics.admin),
-            ClientRole::Producer(producer) => Some(&mut producer.client),
-            ClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
-            ClientRole::Consumer(consumer) => {
+            SimClientRole::TopicCreator(topics) => Some(&mut topics.admin),
+            SimClientRole::Producer(producer) => Some(&mut producer.client),
+            SimClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
+            SimClientRole::Consumer(consumer) => {
                 (now >= consumer.begins_at && !consumer.is_done).then_some(&mut consumer.client as &mut dyn Client)
             }
-            ClientRole::Command(commanded) => commanded.client_mut(now),
-            ClientRole::GroupMember(member) => member.client_mut(),
-            ClientRole::ShareMember(consumer) => consumer.client_mut(),
-            ClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
-            ClientRole::Operator(operator) => Some(operator.as_mut()),
+            SimClientRole::Command(commanded) => commanded.client_mut(now),
+            SimClientRole::GroupMember(member) => member.client_mut(),
+            SimClientRole::ShareMember(consumer) => consumer.client_mut(),
+            SimClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
+            SimClientRole::Operator(operator) => Some(operator.as_mut()),
         }
     }
 
@@ -309,47 +311,47 @@ impl SimClient {
     /// Gives its client new work before it is polled.
     pub(super) fn prepare(&mut self, cx: &ClientContext) {
         match &mut self.role {
-            ClientRole::TopicCreator(topics) => topics.prepare(cx.now),
-            ClientRole::Producer(producer) => {
+            SimClientRole::TopicCreator(topics) => topics.prepare(cx.now),
+            SimClientRole::Producer(producer) => {
                 producer.prepare(cx.now, cx.wall, self.connections.next_deadline().is_some())
             }
-            ClientRole::TransferProducer(transfers) => transfers.prepare(cx.now, cx.wall),
-            ClientRole::Consumer(_) => {}
-            ClientRole::Command(commanded) => commanded.prepare(cx),
-            ClientRole::GroupMember(member) => member.prepare(cx),
-            ClientRole::ShareMember(consumer) => consumer.prepare(cx.now),
-            ClientRole::OffsetCommitter(committer) => committer.prepare(cx.now),
-            ClientRole::Operator(operator) => operator.prepare(cx.now),
+            SimClientRole::TransferProducer(transfers) => transfers.prepare(cx.now, cx.wall),
+            SimClientRole::Consumer(_) => {}
+            SimClientRole::Command(commanded) => commanded.prepare(cx),
+            SimClientRole::GroupMember(member) => member.prepare(cx),
+            SimClientRole::ShareMember(consumer) => consumer.prepare(cx.now),
+            SimClientRole::OffsetCommitter(committer) => committer.prepare(cx.now),
+            SimClientRole::Operator(operator) => operator.prepare(cx.now),
         }
     }
 
     /// Collects the results after its client was polled; `trace` takes lines for the trace.
     pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
         match &mut self.role {
-            ClientRole::TopicCreator(topics) => topics.collect_results(cx.now),
-            ClientRole::Producer(producer) => producer.collect_results(cx.ledger, trace),
-            ClientRole::TransferProducer(transfers) => transfers.collect_results(cx.now, trace),
-            ClientRole::Consumer(consumer) => consumer.collect_results(cx, trace),
-            ClientRole::Command(commanded) => commanded.collect_results(cx, trace),
-            ClientRole::GroupMember(member) => member.collect_results(cx, trace),
-            ClientRole::ShareMember(consumer) => consumer.collect_results(cx, trace),
-            ClientRole::OffsetCommitter(_) => {}
-            ClientRole::Operator(operator) => operator.collect_results(cx.now, trace),
+            SimClientRole::TopicCreator(topics) => topics.collect_results(cx.now),
+            SimClientRole::Producer(producer) => producer.collect_results(cx.ledger, trace),
+            SimClientRole::TransferProducer(transfers) => transfers.collect_results(cx.now, trace),
+            SimClientRole::Consumer(consumer) => consumer.collect_results(cx, trace),
+            SimClientRole::Command(commanded) => commanded.collect_results(cx, trace),
+            SimClientRole::GroupMember(member) => member.collect_results(cx, trace),
+            SimClientRole::ShareMember(consumer) => consumer.collect_results(cx, trace),
+            SimClientRole::OffsetCommitter(_) => {}
+            SimClientRole::Operator(operator) => operator.collect_results(cx.now, trace),
         }
     }
 
-    /// When it needs its next turn.
+    /// When it has to be polled next.
     pub(super) fn next_wake(&self) -> Option<Instant> {
         match &self.role {
-            ClientRole::TopicCreator(topics) => topics.next_wake(),
-            ClientRole::Producer(producer) => producer.next_wake(),
-            ClientRole::TransferProducer(transfers) => transfers.next_wake(),
-            ClientRole::Consumer(consumer) => consumer.next_wake(),
-            ClientRole::Command(commanded) => commanded.next_wake(),
-            ClientRole::GroupMember(member) => member.next_wake(),
-            ClientRole::ShareMember(consumer) => consumer.next_wake(),
-            ClientRole::OffsetCommitter(committer) => committer.next_wake(),
-            ClientRole::Operator(operator) => operator.next_wake(),
+            SimClientRole::TopicCreator(topics) => topics.next_wake(),
+            SimClientRole::Producer(producer) => producer.next_wake(),
+            SimClientRole::TransferProducer(transfers) => transfers.next_wake(),
+            SimClientRole::Consumer(consumer) => consumer.next_wake(),
+            SimClientRole::Command(commanded) => commanded.next_wake(),
+            SimClientRole::GroupMember(member) => member.next_wake(),
+            SimClientRole::ShareMember(consumer) => consumer.next_wake(),
+            SimClientRole::OffsetCommitter(committer) => committer.next_wake(),
+            SimClientRole::Operator(operator) => operator.next_wake(),
         }
     }
 }

@@ -7,9 +7,9 @@
 //!
 //! Not here: the producers of its topics (`run/clients`).
 
-use kafkarium_admin::runner::OperationRunner;
+use kafkarium_admin::runner::AdminRunner;
 use kafkarium_client::{Client, Output, RequestResult};
-use kafkarium_command::values::{PartitionArg, Setting};
+use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigEntity, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
 };
@@ -34,51 +34,51 @@ const RETENTION_MS_MIN: u64 = 100;
 const RETENTION_MS_MAX: u64 = 10_000;
 
 /// A topic, and how many partitions it has.
-pub type TopicSize = (String, i32);
+pub type TopicAndPartitionCount = (String, i32);
 
 /// What an operator works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OperatorConfig {
+pub struct SimAdminConfig {
     /// Brokers that may have replicas.
     pub brokers: Vec<BrokerId>,
     /// How many replicas a partition has.
     pub replication_factor: usize,
     /// Topics whose partitions move: none in a seed without moves.
-    pub moved: Vec<TopicSize>,
+    pub moved: Vec<TopicAndPartitionCount>,
     /// A topic whose oldest records are deleted.
-    pub trimmed: Option<TopicSize>,
+    pub trimmed: Option<TopicAndPartitionCount>,
     /// A topic whose retention changes.
-    pub expiring: Option<TopicSize>,
+    pub expiring: Option<TopicAndPartitionCount>,
     /// A topic that is deleted and created again.
-    pub recreated: Option<TopicSize>,
+    pub recreated: Option<TopicAndPartitionCount>,
     /// The longest pause between two commands, in milliseconds.
     pub pause_ms: u64,
     /// When it starts.
     pub from: Instant,
-    /// When its last duties begin.
+    /// When its final commands begin.
     pub until: Instant,
 }
 
 /// A simulated operator that reassigns partitions, elects leaders, and deletes records and topics.
 #[derive(Debug, Clone)]
-pub struct SimOperator {
-    pub(super) config: OperatorConfig,
+pub struct SimAdminClient {
+    pub(super) config: SimAdminConfig,
     rng: Prng,
-    admin: Option<OperationRunner>,
+    admin: Option<AdminRunner>,
     next_at: Instant,
     last_call: u64,
     /// Each partition's last known log start offset, and the largest that it requested.
     starts: BTreeMap<PartitionArg, (i64, i64)>,
     /// Partitions that it has begun to move.
     moving: BTreeSet<PartitionArg>,
-    /// Its last duties, once its time is over: each is tried until it is done.
+    /// Its final commands, once its time is over: each is tried until it is done.
     final_commands: Option<VecDeque<Command>>,
 }
 
-impl SimOperator {
+impl SimAdminClient {
     /// An operator that has done nothing yet.
-    pub fn new(config: OperatorConfig, rng: Prng) -> SimOperator {
-        SimOperator {
+    pub fn new(config: SimAdminConfig, rng: Prng) -> SimAdminClient {
+        SimAdminClient {
             next_at: config.from,
             config,
             rng,
@@ -136,7 +136,7 @@ impl SimOperator {
             return;
         };
         let give_up_at_ms = now.plus_millis(COMMAND_TIMEOUT_MS).as_millis();
-        self.admin = Some(OperationRunner::new(command, self.last_call, give_up_at_ms));
+        self.admin = Some(AdminRunner::new(command, self.last_call, give_up_at_ms));
     }
 
     pub(super) fn collect_results(&mut self, now: Instant, trace: &mut dyn FnMut(std::fmt::Arguments)) {
@@ -151,7 +151,7 @@ impl SimOperator {
         self.record_reply(admin.operation(), reply);
         let pause_ms = match &mut self.final_commands {
             None if now < self.config.until => self.rng.range(1, self.config.pause_ms),
-            Some(commands) if reply.is_done() && commands.front() == Some(admin.operation()) => {
+            Some(commands) if reply.is_success() && commands.front() == Some(admin.operation()) => {
                 commands.pop_front();
                 if matches!(admin.operation(), Command::Config(_)) { RETENTION_ROUNDS_MS } else { 0 }
             }
@@ -164,7 +164,7 @@ impl SimOperator {
     fn final_commands(&mut self) -> VecDeque<Command> {
         let mut commands = VecDeque::from([elect_preferred(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {
-            let set = vec![Setting { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
+            let set = vec![KeyValueArg { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
             let entity = ConfigEntity::Topic(topic.clone());
             commands.push_back(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }));
         }
@@ -190,35 +190,35 @@ impl SimOperator {
     /// The next command, if there is one.
     fn choose_command(&mut self) -> Option<Command> {
         let config = &self.config;
-        let mut kinds: Vec<fn(&mut SimOperator) -> Option<Command>> = Vec::new();
+        let mut kinds: Vec<fn(&mut SimAdminClient) -> Option<Command>> = Vec::new();
         if !config.moved.is_empty() {
-            kinds.extend([SimOperator::draw_reassignment as fn(&mut SimOperator) -> Option<Command>; 3]);
-            kinds.push(SimOperator::draw_election);
+            kinds.extend([SimAdminClient::random_reassignment as fn(&mut SimAdminClient) -> Option<Command>; 3]);
+            kinds.push(SimAdminClient::random_election);
         }
         if config.trimmed.is_some() || config.expiring.is_some() {
-            kinds.extend([SimOperator::draw_delete_records as fn(&mut SimOperator) -> Option<Command>; 2]);
+            kinds.extend([SimAdminClient::random_delete_records as fn(&mut SimAdminClient) -> Option<Command>; 2]);
         }
         if config.expiring.is_some() {
-            kinds.push(SimOperator::draw_retention_change);
+            kinds.push(SimAdminClient::random_retention_change);
         }
         if config.recreated.is_some() {
-            kinds.push(SimOperator::draw_delete_or_create);
+            kinds.push(SimAdminClient::random_delete_or_create);
         }
-        let kind = *self.rng.pick(&kinds)?;
+        let kind = *self.rng.choose(&kinds)?;
         kind(self)
     }
 
     fn random_partition(&mut self) -> Option<PartitionArg> {
-        let (topic, partitions) = self.rng.pick(&self.config.moved)?.clone();
+        let (topic, partitions) = self.rng.choose(&self.config.moved)?.clone();
         Some(self.random_partition_of(topic, partitions))
     }
 
     fn random_partition_of(&mut self, topic: String, partitions: i32) -> PartitionArg {
-        let number = self.rng.below(u64::try_from(partitions).expect("a few partitions"));
+        let number = self.rng.next_below(u64::try_from(partitions).expect("a few partitions"));
         PartitionArg { topic, partition: i32::try_from(number).expect("a few partitions") }
     }
 
-    fn draw_reassignment(&mut self) -> Option<Command> {
+    fn random_reassignment(&mut self) -> Option<Command> {
         if self.rng.chance(1, 5)
             && let Some(partition) = self.moving.pop_first()
         {
@@ -228,7 +228,7 @@ impl SimOperator {
         let mut left = self.config.brokers.clone();
         let mut to = Vec::new();
         while to.len() < self.config.replication_factor && !left.is_empty() {
-            let index = self.rng.below(left.len() as u64);
+            let index = self.rng.next_below(left.len() as u64);
             to.push(left.remove(usize::try_from(index).expect("a few brokers")));
         }
         self.moving.insert(partition.clone());
@@ -239,16 +239,17 @@ impl SimOperator {
         }))
     }
 
-    fn draw_election(&mut self) -> Option<Command> {
+    fn random_election(&mut self) -> Option<Command> {
         let partition = self.random_partition()?;
         let is_one = self.rng.chance(1, 2);
         Some(elect_preferred(if is_one { vec![partition] } else { Vec::new() }))
     }
 
-    fn draw_delete_records(&mut self) -> Option<Command> {
+    fn random_delete_records(&mut self) -> Option<Command> {
         // Retention may already have deleted these records.
-        let topics: Vec<TopicSize> = self.config.trimmed.iter().chain(&self.config.expiring).cloned().collect();
-        let (topic, partitions) = self.rng.pick(&topics)?.clone();
+        let topics: Vec<TopicAndPartitionCount> =
+            self.config.trimmed.iter().chain(&self.config.expiring).cloned().collect();
+        let (topic, partitions) = self.rng.choose(&topics)?.clone();
         let partition = self.random_partition_of(topic, partitions);
         let more = i64::try_from(self.rng.range(1, RECORDS_MAX)).expect("a few records");
         let is_all = self.rng.chance(1, 20);
@@ -258,7 +259,7 @@ impl SimOperator {
         Some(Command::Topic(TopicCommand::DeleteRecords { partition, before: (!is_all).then_some(before) }))
     }
 
-    fn draw_retention_change(&mut self) -> Option<Command> {
+    fn random_retention_change(&mut self) -> Option<Command> {
         let entity = ConfigEntity::Topic(self.config.expiring.clone()?.0);
         let (keys, by_size) = (["retention.ms", "retention.bytes"], self.rng.chance(1, 2));
         let key = keys[usize::from(by_size)].to_owned();
@@ -269,11 +270,11 @@ impl SimOperator {
             true => self.rng.range(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX),
             false => self.rng.range(RETENTION_MS_MIN, RETENTION_MS_MAX),
         };
-        let set = vec![Setting { key, value: value.to_string() }];
+        let set = vec![KeyValueArg { key, value: value.to_string() }];
         Some(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }))
     }
 
-    fn draw_delete_or_create(&mut self) -> Option<Command> {
+    fn random_delete_or_create(&mut self) -> Option<Command> {
         let (name, partitions) = self.config.recreated.clone()?;
         if self.rng.chance(1, 3) {
             return Some(Command::Topic(TopicCommand::Delete { name }));
@@ -288,7 +289,7 @@ fn elect_preferred(partitions: Vec<PartitionArg>) -> Command {
     Command::Elect(ElectCommand::Preferred { partitions })
 }
 
-impl Client for SimOperator {
+impl Client for SimAdminClient {
     fn poll(&mut self, now_ms: u64) -> Output {
         self.admin.as_mut().map(|admin| admin.poll(now_ms)).unwrap_or_default()
     }

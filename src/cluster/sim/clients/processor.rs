@@ -9,11 +9,11 @@ use crate::sim::clients::pair::merge_outputs;
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{MemberEvent, OffsetAndEpoch};
+use kafkarium_client::member::{MembershipEvent, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    GroupOffsets, Transaction, TransactionOptions, TransactionOutcome, TransactionalProducer,
+    TransactionContent, TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
 use kafkarium_client::{Client, Output, RequestResult};
 use kafkarium_engine::time::WallTime;
@@ -24,25 +24,25 @@ const RECORDS_MAX: usize = 40;
 
 /// The result of a record, as it is read back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ProcessedRecord {
+pub struct ProcessorOutput {
     /// The record's partition.
     pub partition: i32,
     pub offset: i64,
 }
 
-impl ProcessedRecord {
+impl ProcessorOutput {
     fn encode(self) -> Bytes {
         Bytes::from(format!("done {} {}", self.partition, self.offset))
     }
 
     /// Reads a result; `None` for anything else.
-    pub fn decode(value: &[u8]) -> Option<ProcessedRecord> {
+    pub fn decode(value: &[u8]) -> Option<ProcessorOutput> {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("done ")?.split(' ');
-        Some(ProcessedRecord { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
+        Some(ProcessorOutput { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
     }
 }
 
-/// A member of a group and its producer, as one machine.
+/// A member of a group and its producer, as one client.
 #[derive(Debug, Clone)]
 pub(super) struct TransactionalProcessor {
     pub(super) consumer: GroupConsumer,
@@ -51,21 +51,21 @@ pub(super) struct TransactionalProcessor {
     output: (String, i32),
     /// Records taken and not committed yet.
     batch: Vec<ConsumerRecord>,
-    /// The generation and the offsets of the transaction that is under way.
+    /// The generation and the offsets of the open transaction.
     attempt: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
     /// Partitions of it were given up since it began.
     has_lost_partitions: bool,
     /// The same of the transaction just committed.
     committed: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
     /// Events of the membership that were not returned yet.
-    events: Vec<MemberEvent>,
+    events: Vec<MembershipEvent>,
     must_restart: bool,
 }
 
 impl TransactionalProcessor {
     pub(super) fn new(
         consumer: GroupConsumer,
-        options: TransactionOptions,
+        options: TxnProducerOptions,
         group: String,
         output: (String, i32),
     ) -> TransactionalProcessor {
@@ -89,13 +89,13 @@ impl TransactionalProcessor {
         self.committed.take()
     }
 
-    /// Whether nothing is under way.
+    /// Whether no records and no transaction are in progress.
     pub(super) fn is_idle(&self) -> bool {
-        self.batch.is_empty() && !self.producer.is_busy()
+        self.batch.is_empty() && !self.producer.has_transaction()
     }
 
     /// Events of the membership since the last call, and whether the client has to restart because of them.
-    pub(super) fn take_events(&mut self) -> (Vec<MemberEvent>, bool) {
+    pub(super) fn take_events(&mut self) -> (Vec<MembershipEvent>, bool) {
         self.process_group_events();
         (std::mem::take(&mut self.events), std::mem::take(&mut self.must_restart))
     }
@@ -106,16 +106,17 @@ impl TransactionalProcessor {
     fn process_group_events(&mut self) {
         let events = self.consumer.take_events();
         for event in &events {
-            let Some((generation, positions)) = self.attempt.as_ref().filter(|_| self.producer.is_busy()) else {
+            let Some((generation, positions)) = self.attempt.as_ref().filter(|_| self.producer.has_transaction())
+            else {
                 self.has_lost_partitions = false;
                 self.batch.retain(|read| !is_revoked(event, &read.partition));
                 continue;
             };
             self.has_lost_partitions |= positions.keys().any(|partition| is_revoked(event, partition));
             let is_back = match event {
-                MemberEvent::Joined { generation: joined, .. } => joined == generation,
+                MembershipEvent::Joined { generation: joined, .. } => joined == generation,
                 // Not every member gets a join event: a new coordinator may still know it.
-                MemberEvent::Assigned(assigned) => {
+                MembershipEvent::Assigned(assigned) => {
                     self.consumer.member().generation() == *generation
                         && assigned.iter().any(|(partition, _)| positions.contains_key(partition))
                 }
@@ -136,14 +137,15 @@ impl TransactionalProcessor {
         self.batch.len()
     }
 
-    /// Begins a transaction with what it has, if it is a member and none is under way.
+    /// Begins a transaction with its records, if it is a member and none is open.
     pub(super) fn begin_transaction(&mut self, wall: WallTime) {
         self.process_group_events();
         if self.must_restart {
             return;
         }
         let member = self.consumer.member();
-        let Some(generation) = member.valid_generation().filter(|_| !self.batch.is_empty() && !self.producer.is_busy())
+        let Some(generation) =
+            member.valid_generation().filter(|_| !self.batch.is_empty() && !self.producer.has_transaction())
         else {
             return;
         };
@@ -152,7 +154,7 @@ impl TransactionalProcessor {
         for read in &self.batch {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             positions.insert(read.partition.clone(), position);
-            let done = ProcessedRecord { partition: read.partition.partition, offset: read.record.offset };
+            let done = ProcessorOutput { partition: read.partition.partition, offset: read.record.offset };
             let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
             records.push(ProducerRecord {
                 topic: self.output.0.clone(),
@@ -164,14 +166,14 @@ impl TransactionalProcessor {
         }
         self.attempt = Some((generation, positions.clone()));
         self.has_lost_partitions = false;
-        let offsets = GroupOffsets {
+        let offsets = TxnGroupOffsets {
             group: self.group.clone(),
-            member: member.id().to_owned(),
-            instance: member.instance_id().map(str::to_owned),
+            member_id: member.id().to_owned(),
+            instance_id: member.instance_id().map(str::to_owned),
             generation,
             positions,
         };
-        self.producer.begin(Transaction { records, offsets: Some(offsets), commits: true });
+        self.producer.begin(TransactionContent { records, offsets: Some(offsets), commits: true });
     }
 
     /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
@@ -197,8 +199,8 @@ impl TransactionalProcessor {
 }
 
 /// Whether an event takes a partition away.
-fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
-    matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
+fn is_revoked(event: &MembershipEvent, partition: &TopicPartition) -> bool {
+    matches!(event, MembershipEvent::Revoked(revoked) | MembershipEvent::Lost(revoked) if revoked.contains(partition))
 }
 
 impl Client for TransactionalProcessor {

@@ -7,7 +7,7 @@ use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, Produc
 use kafkarium_command::Acks;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
-use kafkarium_observer::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
+use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ const BURST_MAX: u64 = 5;
 
 /// What to write, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProducerLoad {
+pub struct SimProducerConfig {
     pub topic: String,
     pub partitions: i32,
     /// Whose acknowledgement it waits for; only `acks=all` guarantees anything.
@@ -44,10 +44,10 @@ pub struct ProducerLoad {
     pub until: Instant,
 }
 
-impl ProducerLoad {
+impl SimProducerConfig {
     /// A load without an end, with Kafka's default delivery timeout.
-    pub fn new(topic: &str, partitions: i32, interval_ms: u64) -> ProducerLoad {
-        ProducerLoad {
+    pub fn new(topic: &str, partitions: i32, interval_ms: u64) -> SimProducerConfig {
+        SimProducerConfig {
             topic: topic.to_owned(),
             partitions,
             acks: Acks::All,
@@ -80,15 +80,15 @@ pub struct AckedBatch {
 #[derive(Debug, Clone)]
 pub struct SimProducer {
     pub(super) client: Producer,
-    pub(super) load: ProducerLoad,
-    id: LoadId,
+    pub(super) load: SimProducerConfig,
+    id: WorkloadId,
     /// The ledger does not know its load yet.
     is_new: bool,
     rng: Prng,
     next_at: Instant,
     renews_at: Option<Instant>,
     number: u64,
-    /// Our record number for each of the machine's.
+    /// Our record number for each of the client's.
     in_flight: BTreeMap<u64, u64>,
     /// All batches acknowledged with `acks=all`.
     pub acked: Vec<AckedBatch>,
@@ -97,10 +97,10 @@ pub struct SimProducer {
 
 impl SimProducer {
     /// A client that has written nothing; its load is added to the ledger.
-    pub fn new(client: SimClientId, load: ProducerLoad, rng: Prng, ledger: &mut Ledger) -> SimProducer {
+    pub fn new(client: SimClientId, load: SimProducerConfig, rng: Prng, ledger: &mut Ledger) -> SimProducer {
         let mut producer = SimProducer {
             client: Producer::new(producer_options(&load)),
-            id: LoadId(u64::from(client.0)),
+            id: WorkloadId(u64::from(client.0)),
             is_new: true,
             rng,
             next_at: load.from,
@@ -111,7 +111,7 @@ impl SimProducer {
             violation: None,
             load,
         };
-        producer.plan_renewal(producer.load.from);
+        producer.schedule_restart(producer.load.from);
         producer.register_load(ledger);
         producer
     }
@@ -122,12 +122,12 @@ impl SimProducer {
         }
     }
 
-    fn plan_renewal(&mut self, now: Instant) {
+    fn schedule_restart(&mut self, now: Instant) {
         self.renews_at = self.load.renewed_every_ms.map(|after_ms| now.plus_millis(after_ms));
     }
 
     /// What it writes.
-    pub fn load(&self) -> &ProducerLoad {
+    pub fn load(&self) -> &SimProducerConfig {
         &self.load
     }
 
@@ -137,47 +137,47 @@ impl SimProducer {
     }
 
     /// Records without a result yet.
-    pub fn unfinished(&self) -> usize {
+    pub fn pending_count(&self) -> usize {
         self.client.pending_count()
     }
 
     pub(super) fn is_done(&self, now: Instant) -> bool {
-        !self.is_producing(now) && self.unfinished() == 0
+        !self.is_producing(now) && self.pending_count() == 0
     }
 
     pub(super) fn next_wake(&self) -> Option<Instant> {
         (self.next_at < self.load.until).then_some(self.next_at)
     }
 
-    /// Writes the records that are due. `is_calling`: a request of its machine waits for a response.
-    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime, is_calling: bool) {
+    /// Writes the records that are due. `has_in_flight`: a request of its machine waits for a response.
+    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime, has_in_flight: bool) {
         if !self.is_producing(now) || now < self.next_at {
             return;
         }
         self.next_at = now.plus_millis(self.load.interval_ms);
         if self.renews_at.is_some_and(|at| at <= now) {
-            if self.unfinished() > 0 || is_calling {
+            if self.pending_count() > 0 || has_in_flight {
                 // It first finishes what is in flight: the next machine would take a response for one to its own request.
                 return;
             }
             self.client = Producer::new(producer_options(&self.load));
             // Records that the previous producer gave up can still arrive: two producers have no order.
-            (self.id, self.is_new) = (LoadId(self.id.0 + (1 << 32)), true);
+            (self.id, self.is_new) = (WorkloadId(self.id.0 + (1 << 32)), true);
             self.in_flight.clear();
-            self.plan_renewal(now);
+            self.schedule_restart(now);
         }
         if self.in_flight.len() >= IN_FLIGHT_MAX {
             return;
         }
-        let key = self.rng.below(KEYS);
+        let key = self.rng.next_below(KEYS);
         let partitions = u64::try_from(self.load.partitions).expect("a few partitions");
         // Keys alone do not reach all partitions of a small topic evenly.
-        let chosen = self.rng.chance(1, 3).then(|| self.rng.below(partitions));
+        let chosen = self.rng.chance(1, 3).then(|| self.rng.next_below(partitions));
         let partition = chosen.map(|partition| i32::try_from(partition).expect("a few partitions"));
         for _ in 0..self.rng.range(1, BURST_MAX) {
             self.number += 1;
             let is_tombstone = self.load.is_compacted && self.rng.chance(1, 8);
-            let tag = RecordTag { load: self.id, number: self.number }.to_string();
+            let tag = LedgerTag { load: self.id, number: self.number }.to_string();
             let record = ProducerRecord {
                 topic: self.load.topic.clone(),
                 partition,
@@ -200,7 +200,7 @@ impl SimProducer {
             match &delivery.outcome {
                 Ok(offset) if self.load.acks == Acks::All && *offset >= 0 => {
                     if self.load.is_tracked {
-                        ledger.on_acked(RecordTag { load: self.id, number }, partition, *offset);
+                        ledger.on_acked(LedgerTag { load: self.id, number }, partition, *offset);
                     }
                     self.record_ack(partition, *offset, delivery.crc, trace);
                 }
@@ -247,7 +247,7 @@ impl SimProducer {
     }
 }
 
-fn producer_options(load: &ProducerLoad) -> ProducerOptions {
+fn producer_options(load: &SimProducerConfig) -> ProducerOptions {
     ProducerOptions {
         acks: match load.acks {
             Acks::All => -1,

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequ
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, topic_name};
-use kafkarium_client::transaction::{GroupOffsets, Transaction, TransactionOptions, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionContent, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -31,17 +31,17 @@ const OFFSET_MAX: u64 = 1_000;
 
 /// Single commits and deletions, without transactions.
 #[derive(Debug, Clone, Default)]
-struct PlainCommitter {
+struct PlainOffsetCommitter {
     coordinator: Option<BrokerId>,
     pending: Option<Request>,
-    /// The call that is under way, and whether it asks for the coordinator.
+    /// The call in flight, and whether it is FindCoordinator.
     call: Option<(u64, bool)>,
     last_call: u64,
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl PlainCommitter {
+impl PlainOffsetCommitter {
     fn poll(&mut self, now_ms: u64) -> Output {
         let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
         let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else { return output };
@@ -102,30 +102,30 @@ impl PlainCommitter {
 
 /// A simulated client that commits and deletes a group's offsets at random, with and without transactions.
 #[derive(Debug, Clone)]
-pub struct RandomCommitter {
+pub struct RandomOffsetCommitter {
     topic: String,
     partitions: i32,
     rng: Prng,
-    committer: PlainCommitter,
+    committer: PlainOffsetCommitter,
     producer: TransactionalProducer,
     next_at: Instant,
     pub(super) until: Instant,
 }
 
-impl RandomCommitter {
+impl RandomOffsetCommitter {
     /// A client that has committed nothing; the topic has so many partitions.
-    pub fn new(topic: &str, partitions: i32, (from, until): (Instant, Instant), rng: Prng) -> RandomCommitter {
-        let options = TransactionOptions {
+    pub fn new(topic: &str, partitions: i32, (from, until): (Instant, Instant), rng: Prng) -> RandomOffsetCommitter {
+        let options = TxnProducerOptions {
             transactional_id: RANDOM_COMMITS_GROUP.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
             retry_backoff_ms: RETRY_BACKOFF_MS,
         };
-        RandomCommitter {
+        RandomOffsetCommitter {
             topic: topic.to_owned(),
             partitions,
             rng,
-            committer: PlainCommitter::default(),
+            committer: PlainOffsetCommitter::default(),
             producer: TransactionalProducer::new(options),
             next_at: from,
             until,
@@ -133,7 +133,7 @@ impl RandomCommitter {
     }
 
     pub(super) fn is_done(&self, now: Instant) -> bool {
-        now >= self.until && self.committer.pending.is_none() && !self.producer.is_busy()
+        now >= self.until && self.committer.pending.is_none() && !self.producer.has_transaction()
     }
 
     pub(super) fn next_wake(&self) -> Option<Instant> {
@@ -147,19 +147,19 @@ impl RandomCommitter {
         }
         self.next_at = now.plus_millis(self.rng.range(1, PAUSE_MS_MAX));
         let partitions = u64::try_from(self.partitions).expect("a few partitions");
-        let partition = i32::try_from(self.rng.below(partitions)).expect("a few partitions");
-        let offset = i64::try_from(self.rng.below(OFFSET_MAX)).expect("a small offset");
-        if !self.producer.is_busy() && self.rng.chance(1, 2) {
+        let partition = i32::try_from(self.rng.next_below(partitions)).expect("a few partitions");
+        let offset = i64::try_from(self.rng.next_below(OFFSET_MAX)).expect("a small offset");
+        if !self.producer.has_transaction() && self.rng.chance(1, 2) {
             let position = OffsetAndEpoch { offset, leader_epoch: -1 };
-            let offsets = GroupOffsets {
+            let offsets = TxnGroupOffsets {
                 group: RANDOM_COMMITS_GROUP.to_owned(),
-                member: String::new(),
-                instance: None,
+                member_id: String::new(),
+                instance_id: None,
                 generation: -1,
                 positions: BTreeMap::from([(TopicPartition::new(&self.topic, partition), position)]),
             };
             let commits = self.rng.chance(2, 3);
-            self.producer.begin(Transaction { records: Vec::new(), offsets: Some(offsets), commits });
+            self.producer.begin(TransactionContent { records: Vec::new(), offsets: Some(offsets), commits });
         }
         if self.committer.pending.is_none() && self.rng.chance(1, 2) {
             let deletes = self.rng.chance(1, 6);
@@ -193,7 +193,7 @@ impl RandomCommitter {
     }
 }
 
-impl Client for RandomCommitter {
+impl Client for RandomOffsetCommitter {
     fn poll(&mut self, now_ms: u64) -> Output {
         merge_outputs(self.producer.poll(now_ms), self.committer.poll(now_ms))
     }

@@ -9,7 +9,7 @@
 use super::{ClientContext, SimClientId};
 use kafkarium_client::Client;
 use kafkarium_client::share::{
-    AckOutcome, AckResult, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions,
+    AcknowledgeType, AcquiredOffsetRange, ShareAckResult, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
 };
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -59,12 +59,12 @@ pub struct SimShareMember {
     next_change_at: Instant,
     is_retired: bool,
     /// Its planned acknowledgements, with times.
-    planned_acks: Vec<(Instant, AcquiredRange, AcknowledgeType)>,
+    planned_acks: Vec<(Instant, AcquiredOffsetRange, AcknowledgeType)>,
     pub(super) violation: Option<String>,
     /// All deliveries to it, in order.
-    pub delivered: Vec<AcquiredRange>,
+    pub delivered: Vec<AcquiredOffsetRange>,
     /// Results of its acknowledgements, in order.
-    pub settled: Vec<AckResult>,
+    pub ack_results: Vec<ShareAckResult>,
 }
 
 impl SimShareMember {
@@ -83,17 +83,17 @@ impl SimShareMember {
             planned_acks: Vec::new(),
             violation: None,
             delivered: Vec::new(),
-            settled: Vec::new(),
+            ack_results: Vec::new(),
         }
     }
 
     /// The records it has not acknowledged.
-    pub fn held(&self) -> &[AcquiredRange] {
+    pub fn unacknowledged(&self) -> &[AcquiredOffsetRange] {
         self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged)
     }
 
     /// Makes it leave its group for good.
-    pub fn retire(&mut self) {
+    pub fn leave_permanently(&mut self) {
         self.is_retired = true;
     }
 
@@ -133,13 +133,13 @@ impl SimShareMember {
         if self.next_change_at <= now {
             self.join_or_leave(now);
         }
-        let due: Vec<(Instant, AcquiredRange, AcknowledgeType)> =
+        let due: Vec<(Instant, AcquiredOffsetRange, AcknowledgeType)> =
             self.planned_acks.extract_if(.., |(at, ..)| *at <= now).collect();
         let Some(consumer) = &mut self.consumer else { return };
         for (_, delivery, ack_type) in due {
             consumer.acknowledge(&delivery, ack_type);
         }
-        consumer.set_full(!self.config.reads_ahead && !self.planned_acks.is_empty());
+        consumer.set_fetch_paused(!self.config.reads_ahead && !self.planned_acks.is_empty());
     }
 
     fn join_or_leave(&mut self, now: Instant) {
@@ -152,7 +152,7 @@ impl SimShareMember {
         match &mut self.consumer {
             None => self.start_client(),
             Some(_) if is_over => self.next_change_at = now.plus_millis(NEVER_MS),
-            Some(consumer) => match self.rng.below(3) {
+            Some(consumer) => match self.rng.next_below(3) {
                 0 => consumer.leave(),
                 // Its connections end, and it returns soon.
                 1 => self.stop_client(now),
@@ -170,7 +170,7 @@ impl SimShareMember {
         self.starts += 1;
         let options = ShareConsumerOptions {
             group: self.config.group.clone(),
-            member: format!("{}-{}-{}", self.config.group, self.client.0, self.starts),
+            member_id: format!("{}-{}-{}", self.config.group, self.client.0, self.starts),
             topics: vec![self.config.topic.clone()],
             max_wait_ms: FETCH_MAX_WAIT_MS,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
@@ -183,7 +183,7 @@ impl SimShareMember {
     fn stop_client(&mut self, now: Instant) {
         if let Some(consumer) = self.consumer.take() {
             self.last_call = consumer.last_call();
-            self.settled.extend(consumer.abandon(now.as_millis()));
+            self.ack_results.extend(consumer.abandon(now.as_millis()));
         }
         self.planned_acks.clear();
         self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
@@ -198,16 +198,16 @@ impl SimShareMember {
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));
         }
-        for AckResult { range, ack_type, outcome: fate, .. } in &settled {
+        for ShareAckResult { range, ack_type, outcome: fate, .. } in &settled {
             let outcome = match fate {
-                AckOutcome::Stored => "stored",
-                AckOutcome::Invalid => "rejected",
-                AckOutcome::Unknown => "unknown",
+                ShareAckStatus::Stored => "stored",
+                ShareAckStatus::Invalid => "rejected",
+                ShareAckStatus::Unknown => "unknown",
             };
             let (first, last, partition, kind) = (range.first, range.last, &range.partition, *ack_type as i8);
             trace(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));
         }
-        self.settled.extend(settled);
+        self.ack_results.extend(settled);
         for range in &delivered {
             trace(format_args!(
                 "is given {} to {} of {} for the {}. time",
@@ -222,12 +222,12 @@ impl SimShareMember {
     }
 
     /// Plans its acknowledgement of new records.
-    fn plan_ack(&mut self, now: Instant, delivery: &AcquiredRange) {
+    fn plan_ack(&mut self, now: Instant, delivery: &AcquiredOffsetRange) {
         if now >= self.config.until {
             return self.planned_acks.push((now.plus_millis(1), delivery.clone(), AcknowledgeType::Accept));
         }
         let at = now.plus_millis(self.rng.range(1, self.config.work_ms));
-        match self.rng.below(20) {
+        match self.rng.next_below(20) {
             // No acknowledgement: others get them after the lock.
             0 => {}
             1 => {
@@ -239,12 +239,12 @@ impl SimShareMember {
                 let middle = delivery.first + (delivery.last - delivery.first) / 2;
                 self.planned_acks.push((
                     at,
-                    AcquiredRange { last: middle, ..delivery.clone() },
+                    AcquiredOffsetRange { last: middle, ..delivery.clone() },
                     AcknowledgeType::Accept,
                 ));
                 self.planned_acks.push((
                     at,
-                    AcquiredRange { first: middle + 1, ..delivery.clone() },
+                    AcquiredOffsetRange { first: middle + 1, ..delivery.clone() },
                     AcknowledgeType::Release,
                 ));
             }

@@ -5,7 +5,7 @@ use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::admin::AdminCall;
+use kafkarium_client::admin::RetryingRequest;
 use kafkarium_client::metadata::topic_name;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -27,17 +27,17 @@ pub struct NewTopic {
 
 /// A simulated client that repeats CreateTopics until the topics exist.
 #[derive(Debug, Clone)]
-pub struct TopicCreator {
-    pub(super) admin: AdminCall,
+pub struct SimTopicCreator {
+    pub(super) admin: RetryingRequest,
     request: Request,
     retry_at: Option<Instant>,
     /// Whether all exist.
     pub(super) is_done: bool,
 }
 
-impl TopicCreator {
+impl SimTopicCreator {
     /// A client that creates topics.
-    pub fn new(topics: &[NewTopic]) -> TopicCreator {
+    pub fn new(topics: &[NewTopic]) -> SimTopicCreator {
         let config = |(name, value): &(&'static str, String)| {
             CreatableTopicConfig::default()
                 .with_name(StrBytes::from_static_str(name))
@@ -52,22 +52,22 @@ impl TopicCreator {
         };
         let topics = topics.iter().map(topic).collect();
         let request = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(TIMEOUT_MS);
-        TopicCreator::from_request(Request::CreateTopics(request))
+        SimTopicCreator::from_request(Request::CreateTopics(request))
     }
 
     /// A client that creates topics with this request.
-    pub fn from_request(request: Request) -> TopicCreator {
-        TopicCreator { admin: TopicCreator::new_admin(&request), request, retry_at: None, is_done: false }
+    pub fn from_request(request: Request) -> SimTopicCreator {
+        SimTopicCreator { admin: SimTopicCreator::new_admin(&request), request, retry_at: None, is_done: false }
     }
 
-    fn new_admin(request: &Request) -> AdminCall {
-        AdminCall::new(RequestTarget::Any, request.clone(), u64::MAX)
+    fn new_admin(request: &Request) -> RetryingRequest {
+        RetryingRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
     }
 
     pub(super) fn prepare(&mut self, now: Instant) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
-            self.admin = TopicCreator::new_admin(&self.request);
+            self.admin = SimTopicCreator::new_admin(&self.request);
         }
     }
 

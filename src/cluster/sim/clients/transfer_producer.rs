@@ -5,7 +5,9 @@ use super::SimClientId;
 use bytes::Bytes;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{Transaction, TransactionOptions, TransactionOutcome, TransactionalProducer};
+use kafkarium_client::transaction::{
+    TransactionContent, TransactionOutcome, TransactionalProducer, TxnProducerOptions,
+};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
 
@@ -20,7 +22,7 @@ const ABORTS_ONE_IN: u64 = 5;
 
 /// What to transfer, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransferConfig {
+pub struct BankTransferConfig {
     /// The topic of the accounts.
     pub topic: String,
     /// How many partitions it has; at least two.
@@ -39,7 +41,7 @@ pub struct TransferConfig {
 
 /// One side of a transfer, as it is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct TransferLeg {
+pub struct BankTransferLeg {
     /// The client that transfers.
     pub client: SimClientId,
     /// Its number among that client's, from 0.
@@ -48,36 +50,36 @@ pub struct TransferLeg {
     pub amount: i64,
 }
 
-impl TransferLeg {
+impl BankTransferLeg {
     fn encode(self) -> Bytes {
         Bytes::from(format!("transfer {} {} {}", self.client.0, self.number, self.amount))
     }
 
     /// Reads what was written; `None` for anything else.
-    pub fn decode(value: &[u8]) -> Option<TransferLeg> {
+    pub fn decode(value: &[u8]) -> Option<BankTransferLeg> {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("transfer ")?.split(' ');
         let mut field = || fields.next();
         let client = SimClientId(field()?.parse().ok()?);
-        Some(TransferLeg { client, number: field()?.parse().ok()?, amount: field()?.parse().ok()? })
+        Some(BankTransferLeg { client, number: field()?.parse().ok()?, amount: field()?.parse().ok()? })
     }
 }
 
 /// A simulated transactional producer that transfers amounts between two partitions.
 #[derive(Debug, Clone)]
-pub struct TransferProducer {
+pub struct BankTransferProducer {
     pub(super) producer: TransactionalProducer,
-    pub config: TransferConfig,
+    pub config: BankTransferConfig,
     client: SimClientId,
     rng: Prng,
     next_at: Instant,
-    /// How each transfer ended, in order; the last one may be under way.
+    /// How each transfer ended, in order; the last one may be in progress.
     pub outcomes: Vec<Option<TransactionOutcome>>,
 }
 
-impl TransferProducer {
+impl BankTransferProducer {
     /// A client that has transferred nothing.
-    pub fn new(client: SimClientId, config: TransferConfig, rng: Prng) -> TransferProducer {
-        let options = TransactionOptions {
+    pub fn new(client: SimClientId, config: BankTransferConfig, rng: Prng) -> BankTransferProducer {
+        let options = TxnProducerOptions {
             transactional_id: config.transactional_id.clone(),
             transaction_timeout_ms: config.transaction_timeout_ms,
             request_timeout_ms: REQUEST_TIMEOUT_MS,
@@ -85,7 +87,7 @@ impl TransferProducer {
         };
         let next_at = config.from;
         let producer = TransactionalProducer::new(options);
-        TransferProducer { producer, config, client, rng, next_at, outcomes: Vec::new() }
+        BankTransferProducer { producer, config, client, rng, next_at, outcomes: Vec::new() }
     }
 
     pub(super) fn is_producing(&self, now: Instant) -> bool {
@@ -93,37 +95,37 @@ impl TransferProducer {
     }
 
     pub(super) fn is_done(&self, now: Instant) -> bool {
-        !self.is_producing(now) && !self.producer.is_busy()
+        !self.is_producing(now) && !self.producer.has_transaction()
     }
 
     pub(super) fn next_wake(&self) -> Option<Instant> {
-        (!self.producer.is_busy() && self.next_at < self.config.until).then_some(self.next_at)
+        (!self.producer.has_transaction() && self.next_at < self.config.until).then_some(self.next_at)
     }
 
     pub(super) fn violation(&self) -> Option<String> {
-        let error = self.producer.violation()?;
+        let error = self.producer.unexpected_error()?;
         Some(format!("a transactional producer that does everything right got {error}"))
     }
 
     pub(super) fn prepare(&mut self, now: Instant, wall: WallTime) {
-        if self.producer.is_busy() || !self.is_producing(now) || now < self.next_at {
+        if self.producer.has_transaction() || !self.is_producing(now) || now < self.next_at {
             return;
         }
         let partitions = u64::try_from(self.config.partitions).expect("a few partitions");
-        let from = self.rng.below(partitions);
+        let from = self.rng.next_below(partitions);
         let to = (from + self.rng.range(1, partitions - 1)) % partitions;
         let amount = i64::try_from(self.rng.range(1, AMOUNT_MAX)).expect("a small amount");
         let number = self.outcomes.len();
         let record = |partition: u64, amount: i64| ProducerRecord {
             topic: self.config.topic.clone(),
             partition: Some(i32::try_from(partition).expect("a few partitions")),
-            value: Some(TransferLeg { client: self.client, number, amount }.encode()),
+            value: Some(BankTransferLeg { client: self.client, number, amount }.encode()),
             timestamp_ms: wall.0,
             ..ProducerRecord::default()
         };
         let records = vec![record(from, -amount), record(to, amount)];
         let commits = !self.rng.chance(1, ABORTS_ONE_IN);
-        self.producer.begin(Transaction { records, offsets: None, commits });
+        self.producer.begin(TransactionContent { records, offsets: None, commits });
         self.outcomes.push(None);
     }
 

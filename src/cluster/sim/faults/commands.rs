@@ -1,28 +1,28 @@
 //! Faults as commands of the command language, for plans and for the trace.
 
-use crate::sim::faults::links::{LinkFault, MIN_EXTRA_DELAY};
+use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
 use crate::sim::faults::{SimDiskFault, SimFault, corruption};
-use kafkarium_command::values::{ApiName, ByteRate, ByteSize, LinkSpec, Percentage, Skew};
+use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection,
-    MessageKind,
+    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropCommand, LinkCommand, MessageSelector,
+    RequestOrResponse,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
 
 /// A fault's line, in a cluster of so many brokers.
-pub fn line_of(fault: SimFault, brokers: i32) -> String {
+pub fn format_fault(fault: SimFault, brokers: i32) -> String {
     match fault {
         SimFault::Disk(broker, SimDiskFault::Damage(damage, place)) => corruption::format_line(broker, damage, place),
-        fault => command_of(fault, brokers).to_string(),
+        fault => to_command(fault, brokers).to_string(),
     }
 }
 
 /// The command for a fault.
-fn command_of(fault: SimFault, brokers: i32) -> Command {
+fn to_command(fault: SimFault, brokers: i32) -> Command {
     let who = |id| BrokerSelector::Ids(vec![id]);
     let all = || (1..=brokers).map(BrokerId).collect::<Vec<_>>();
-    let link = |from, to, one_way| LinkSpec { from, to, one_way };
+    let link = |from, to, one_way| LinkSelector { from, to, one_way };
     match fault {
         SimFault::Kill(id) => Command::Kill { who: who(id) },
         SimFault::PowerLoss(id) => Command::Powerloss { who: who(id) },
@@ -51,30 +51,30 @@ fn command_of(fault: SimFault, brokers: i32) -> Command {
             }
             SimDiskFault::Heal => DiskCommand::Heal { who: who(id) },
         }),
-        SimFault::Link(from, to, fault) => Command::Link(link_command_of(link(vec![from], vec![to], true), fault)),
+        SimFault::Link(from, to, fault) => Command::Link(to_link_command(link(vec![from], vec![to], true), fault)),
         SimFault::DropNext { broker, api, of_responses } => {
-            let direction = if of_responses { MessageDirection::Response } else { MessageDirection::Request };
-            let traffic = MessageKind { direction, api: ApiName(api) };
+            let direction = if of_responses { RequestOrResponse::Response } else { RequestOrResponse::Request };
+            let traffic = MessageSelector { direction, api: ApiKeyArg(api) };
             Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 })
         }
         SimFault::Skew(id, millis) => {
-            Command::Clock(ClockCommand::Skew(ClockSkew { brokers: who(id), skew: Skew { millis } }))
+            Command::Clock(ClockCommand::Skew(ClockSkew { brokers: who(id), skew: SkewMillis { millis } }))
         }
         SimFault::KillAll => Command::Kill { who: BrokerSelector::Ids(all()) },
     }
 }
 
-fn link_command_of(link: LinkSpec, fault: LinkFault) -> LinkCommand {
+fn to_link_command(link: LinkSelector, fault: SimLinkFault) -> LinkCommand {
     match fault {
-        LinkFault::Stop => LinkCommand::Cut { link },
+        SimLinkFault::Stop => LinkCommand::Cut { link },
         // `SimFault::Slow` is written without a delay.
-        LinkFault::Late(us) => {
+        SimLinkFault::Late(us) => {
             LinkCommand::Delay { link, by: MIN_EXTRA_DELAY, jitter: Some(Duration::from_micros(us)) }
         }
-        LinkFault::Lose(per_million) => LinkCommand::Lose { link, share: Percentage { per_million } },
-        LinkFault::Reorder(per_million) => LinkCommand::Reorder { link, share: Percentage { per_million } },
-        LinkFault::Hold => LinkCommand::Hold { link },
-        LinkFault::Narrow(bytes_per_s) => LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes_per_s)) },
-        LinkFault::Heal => LinkCommand::Heal { link },
+        SimLinkFault::Lose(per_million) => LinkCommand::Lose { link, share: Percentage { per_million } },
+        SimLinkFault::Reorder(per_million) => LinkCommand::Reorder { link, share: Percentage { per_million } },
+        SimLinkFault::Hold => LinkCommand::Hold { link },
+        SimLinkFault::Narrow(bytes_per_s) => LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes_per_s)) },
+        SimLinkFault::Heal => LinkCommand::Heal { link },
     }
 }

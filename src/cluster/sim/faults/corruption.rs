@@ -9,8 +9,8 @@
 //! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
 
 use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
-use crate::sim::world::disk::DamageKind;
-use crate::sim::world::{PowerState, SimNode, World};
+use crate::sim::world::disk::DiskDamageKind;
+use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
@@ -39,25 +39,25 @@ pub(in crate::sim) fn plan_faults(
     }
     let mut on = || rng.chance(2, 3);
     let kinds = [
-        (DamageKind::Record, on()),
-        (DamageKind::Stretch, on()),
-        (DamageKind::Everything, on()),
-        (DamageKind::Batch, on()),
+        (DiskDamageKind::Record, on()),
+        (DiskDamageKind::Stretch, on()),
+        (DiskDamageKind::Everything, on()),
+        (DiskDamageKind::Batch, on()),
     ];
-    let kinds: Vec<DamageKind> = kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
-    let with_batches = *rng.pick(brokers).expect("a cluster has brokers");
+    let kinds: Vec<DiskDamageKind> = kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
+    let with_batches = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = from;
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let Some(damage) = rng.pick(&kinds).copied().filter(|_| at < until) else { return };
+        let Some(damage) = rng.choose(&kinds).copied().filter(|_| at < until) else { return };
         let position = u32::try_from(rng.range(0, u64::from(u32::MAX))).expect("32 bits");
         let kills_all = rng.chance(1, 2);
         let broker = match damage {
-            DamageKind::Batch => with_batches,
-            _ => *rng.pick(brokers).expect("a cluster has brokers"),
+            DiskDamageKind::Batch => with_batches,
+            _ => *rng.choose(brokers).expect("a cluster has brokers"),
         };
         let loss = SimFault::Disk(broker, SimDiskFault::Damage(damage, position));
-        if damage == DamageKind::Batch && rng.chance(1, 2) {
+        if damage == DiskDamageKind::Batch && rng.chance(1, 2) {
             plan.faults.push((at, loss));
             continue;
         }
@@ -83,15 +83,15 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// Whether all other replicas have the lost data.
-pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DamageKind) -> bool {
-    let is_down = |node: &SimNode| node.power == PowerState::Off;
-    if damage == DamageKind::Quorum {
+pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind) -> bool {
+    let is_down = |node: &SimBroker| node.power == SimProcessState::Off;
+    if damage == DiskDamageKind::Quorum {
         return world.nodes.get(&broker).is_some_and(is_down) && others_have_votes(world, broker);
     }
-    if damage != DamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
+    if damage != DiskDamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
         return false;
     }
-    let died_healthy = |node: &SimNode| is_down(node) && node.died_healthy_at == Some(world.now);
+    let died_healthy = |node: &SimBroker| is_down(node) && node.killed_in_sync_at == Some(world.now);
     let are_healthy =
         || !links::any_link_broken(world) && is_healthy_except(world, &[broker]) && can_elect_without(world, broker);
     world.nodes.values().all(died_healthy) || are_healthy()
@@ -105,14 +105,14 @@ fn others_have_votes(world: &World, broker: BrokerId) -> bool {
     })
 }
 
-pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: DamageKind, position: u32) {
+pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: DiskDamageKind, position: u32) {
     let Some(node) = world.nodes.get_mut(&broker) else { return };
-    let is_down = node.power == PowerState::Off;
+    let is_down = node.power == SimProcessState::Off;
     if !node.disk.inject_damage(damage, position, is_down) {
         return;
     }
     node.has_lost_records |= is_down;
-    if is_down && damage != DamageKind::Quorum {
+    if is_down && damage != DiskDamageKind::Quorum {
         node.power_losses += 1;
     } else {
         // The broker and its data are unaffected until it finds the damage.
@@ -121,27 +121,27 @@ pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: Damage
 }
 
 /// Its name in a run's summary.
-pub(in crate::sim) fn summary_label(damage: DamageKind) -> &'static str {
+pub(in crate::sim) fn summary_label(damage: DiskDamageKind) -> &'static str {
     match damage {
-        DamageKind::Record => "records damaged",
-        DamageKind::Stretch => "stretches damaged",
-        DamageKind::Quorum => "promises forgotten",
-        DamageKind::Batch => "batches damaged",
-        DamageKind::Everything => "stores lost",
+        DiskDamageKind::Record => "records damaged",
+        DiskDamageKind::Stretch => "stretches damaged",
+        DiskDamageKind::Quorum => "promises forgotten",
+        DiskDamageKind::Batch => "batches damaged",
+        DiskDamageKind::Everything => "stores lost",
     }
 }
 
 /// The names in a plan.
-const NAMES: [(&str, DamageKind); 5] = [
-    ("record", DamageKind::Record),
-    ("stretch", DamageKind::Stretch),
-    ("quorum", DamageKind::Quorum),
-    ("batch", DamageKind::Batch),
-    ("everything", DamageKind::Everything),
+const NAMES: [(&str, DiskDamageKind); 5] = [
+    ("record", DiskDamageKind::Record),
+    ("stretch", DiskDamageKind::Stretch),
+    ("quorum", DiskDamageKind::Quorum),
+    ("batch", DiskDamageKind::Batch),
+    ("everything", DiskDamageKind::Everything),
 ];
 
 /// A line of a plan: the command language has no command for it.
-pub(in crate::sim) fn format_line(broker: BrokerId, damage: DamageKind, position: u32) -> String {
+pub(in crate::sim) fn format_line(broker: BrokerId, damage: DiskDamageKind, position: u32) -> String {
     let (token, _) = NAMES.iter().find(|(_, named)| *named == damage).expect("every kind has a name");
     format!("damage {broker} {token} {position}")
 }

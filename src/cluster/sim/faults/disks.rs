@@ -10,7 +10,7 @@ use crate::sim::faults::{
     FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
 };
 use crate::sim::world::disk::DiskFailure;
-use crate::sim::world::{PowerState, World};
+use crate::sim::world::{SimProcessState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -68,8 +68,8 @@ pub(in crate::sim) fn plan_faults(
     let mut at = from;
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let Some(fault) = rng.pick(&possible).copied().filter(|_| at < until) else { return };
-        let broker = *rng.pick(brokers).expect("a cluster has brokers");
+        let Some(fault) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
+        let broker = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         let (heal, start) = (SimFault::Disk(broker, SimDiskFault::Heal), SimFault::Start(broker));
         match fault {
@@ -91,7 +91,7 @@ pub(in crate::sim) fn is_allowed(world: &mut World, broker: BrokerId, fault: Sim
     match fault {
         SimDiskFault::Full | SimDiskFault::Fail => has_complete_replica_without(world, broker),
         SimDiskFault::DamageTail => {
-            let is_down = world.nodes.get(&broker).is_some_and(|node| node.power == PowerState::Off);
+            let is_down = world.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Off);
             is_down && !links::any_link_broken(world) && is_healthy_except(world, &[broker])
         }
         SimDiskFault::Damage(damage, _) => corruption::is_allowed(world, broker, damage),
@@ -107,7 +107,7 @@ pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, fault: SimDisk
         SimDiskFault::Fail => node.disk.set_fault(Some(DiskFailure::Failing)),
         SimDiskFault::DamageTail => {
             // A broker that runs has already read its disk.
-            if node.power == PowerState::Off && node.damage_tail() == Some(true) {
+            if node.power == SimProcessState::Off && node.damage_tail() == Some(true) {
                 *world.counts.entry("synced tails lost").or_default() += 1;
             }
         }
@@ -135,7 +135,7 @@ mod tests {
 
     const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-    fn drawn(swarm: DiskSwarm) -> Vec<SimFault> {
+    fn planned_faults(swarm: DiskSwarm) -> Vec<SimFault> {
         let mut plan = FaultPlan::default();
         plan_faults(&mut plan, Prng::new(1), &BROKERS, swarm, Instant::ZERO, Instant::from_millis(60_000));
         plan.faults.into_iter().map(|(_, fault)| fault).collect()
@@ -143,11 +143,11 @@ mod tests {
 
     #[test]
     fn a_class_that_is_off_is_not_drawn() {
-        assert!(drawn(DiskSwarm { torn_writes: true, ..DiskSwarm::default() }).is_empty());
-        let slow = drawn(DiskSwarm { slow: true, ..DiskSwarm::default() });
+        assert!(planned_faults(DiskSwarm { torn_writes: true, ..DiskSwarm::default() }).is_empty());
+        let slow = planned_faults(DiskSwarm { slow: true, ..DiskSwarm::default() });
         let is_slow = |fault: &SimFault| matches!(fault, SimFault::Disk(_, SimDiskFault::Slow(_) | SimDiskFault::Heal));
         assert!(!slow.is_empty() && slow.iter().all(is_slow));
-        let full = drawn(DiskSwarm { full: true, ..DiskSwarm::default() });
+        let full = planned_faults(DiskSwarm { full: true, ..DiskSwarm::default() });
         assert_eq!(
             full.iter().filter(|fault| matches!(fault, SimFault::Disk(_, SimDiskFault::Full))).count() * 3,
             full.len()
@@ -158,14 +158,14 @@ mod tests {
     fn a_tail_is_damaged_only_where_all_others_have_everything() {
         let mut world = World::new(1, 3, Timing::Lab);
         for broker in BROKERS {
-            world.start(broker);
+            world.start_broker(broker);
         }
         while world.next_event_at().is_some_and(|at| at < Instant::from_millis(3_000)) {
             world.step();
         }
         let broker = BrokerId(2);
         assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "it runs");
-        world.kill(broker);
+        world.kill_broker(broker);
         assert!(is_allowed(&mut world, broker, SimDiskFault::DamageTail));
         inject(&mut world, BrokerId(3), SimDiskFault::Full);
         assert!(!is_allowed(&mut world, broker, SimDiskFault::DamageTail), "another is about to end");

@@ -17,15 +17,15 @@ pub(in crate::sim) struct FaultInjector<'a> {
 }
 
 impl FaultInjector<'_> {
-    /// Plans a fault so many microseconds from now, and its end so many milliseconds from now.
-    pub fn inject(&mut self, at_us: u64, fault: SimFault, back_ms: u64, remedy: SimFault) {
+    /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
+    pub fn inject(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
         let at = round_to_microsecond(self.world.now, at_us);
         if at >= self.until {
             return;
         }
-        let back = round_to_microsecond(self.world.now, back_ms * 1_000).max(at).min(self.until);
+        let recover_at = round_to_microsecond(self.world.now, recover_ms * 1_000).max(at).min(self.until);
         self.schedule(at, fault);
-        self.schedule(back, remedy);
+        self.schedule(recover_at, recovery);
     }
 
     pub fn schedule(&mut self, at: Instant, fault: SimFault) {
@@ -35,7 +35,7 @@ impl FaultInjector<'_> {
 
     /// The active controller, if there is one now.
     pub fn controller(&self) -> Option<BrokerId> {
-        let is_active = |node: &crate::sim::world::SimNode| {
+        let is_active = |node: &crate::sim::world::SimBroker| {
             node.broker.as_ref().is_some_and(kafkarium_engine::broker::Broker::is_active_controller)
         };
         self.world.nodes.iter().find(|(_, node)| is_active(node)).map(|(id, _)| *id)
@@ -52,7 +52,7 @@ impl FaultInjector<'_> {
     }
 }
 
-/// A moment of a plan: after now, in whole microseconds.
+/// The time `after_us` microseconds after `now`, rounded to the whole microseconds that a plan file stores.
 pub(super) fn round_to_microsecond(now: Instant, after_us: u64) -> Instant {
     Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
 }

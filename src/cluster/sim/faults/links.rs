@@ -13,7 +13,7 @@
 use crate::sim::faults::{FaultPlan, SimFault, has_complete_replica_without};
 use crate::sim::world::World;
 use kafka_protocol::messages::ApiKey;
-use kafkarium_command::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
+use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -52,7 +52,7 @@ const DROPPED_APIS: [ApiKey; 8] = [
 
 /// A fault of one direction of a link, or its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LinkFault {
+pub enum SimLinkFault {
     /// Nothing passes to or from a client; it waits in the connection.
     Stop,
     /// Everything is late, by so many microseconds at most.
@@ -108,11 +108,11 @@ impl LinkSwarm {
     }
 }
 
-/// What a draw decides on.
+/// A kind of fault that the planner can choose.
 #[derive(Clone, Copy)]
-enum DrawnFault {
-    Link(LinkFault),
-    Clients(LinkFault),
+enum FaultCandidate {
+    Link(SimLinkFault),
+    Clients(SimLinkFault),
     Drop,
     Clock,
     ProcessKill,
@@ -131,31 +131,31 @@ pub(in crate::sim) fn plan_faults(
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let possible = candidate_faults(swarm, &mut rng);
-        let Some(kind) = rng.pick(&possible).copied().filter(|_| at < until) else { return };
-        let broker = *rng.pick(brokers).expect("a cluster has brokers");
-        let other = *rng.pick(brokers).expect("a cluster has brokers");
+        let Some(kind) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
+        let broker = *rng.choose(brokers).expect("a cluster has brokers");
+        let other = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         match kind {
-            DrawnFault::Link(fault) if broker != other => {
+            FaultCandidate::Link(fault) if broker != other => {
                 plan.faults.push((at, SimFault::Link(broker, other, fault)));
                 plan.faults.push((back, SimFault::HealOneWay(broker, other)));
             }
-            DrawnFault::Link(_) => {}
-            DrawnFault::Clients(fault) => {
+            FaultCandidate::Link(_) => {}
+            FaultCandidate::Clients(fault) => {
                 let (from, to) = if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
                 plan.faults.push((at, SimFault::Link(from, to, fault)));
-                plan.faults.push((back, SimFault::Link(from, to, LinkFault::Heal)));
+                plan.faults.push((back, SimFault::Link(from, to, SimLinkFault::Heal)));
             }
-            DrawnFault::Drop => {
-                let (api, of_responses) = (*rng.pick(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
+            FaultCandidate::Drop => {
+                let (api, of_responses) = (*rng.choose(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
                 plan.faults.push((at, SimFault::DropNext { broker, api, of_responses }));
             }
-            DrawnFault::Clock => {
+            FaultCandidate::Clock => {
                 let range = SKEW_MS_MAX.unsigned_abs() * 2;
                 let skew_ms = i64::try_from(rng.range(0, range)).expect("a few minutes") - SKEW_MS_MAX;
                 plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
             }
-            DrawnFault::ProcessKill => {
+            FaultCandidate::ProcessKill => {
                 plan.faults.push((at, SimFault::KillAll));
                 for id in brokers {
                     // Most return soon, each at its own time, some after every session has expired.
@@ -168,67 +168,72 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// The faults that a seed's classes allow.
-fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<DrawnFault> {
-    let late = LinkFault::Late(rng.range(DELAY_US_MIN, DELAY_US_MAX));
-    let lossy = LinkFault::Lose(u32::try_from(rng.range(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
-    let narrow = LinkFault::Narrow(rng.range(BANDWIDTH_MIN, BANDWIDTH_MAX));
-    let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, LinkFault::Hold), (swarm.narrow, narrow)];
+fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<FaultCandidate> {
+    let late = SimLinkFault::Late(rng.range(DELAY_US_MIN, DELAY_US_MAX));
+    let lossy = SimLinkFault::Lose(u32::try_from(rng.range(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
+    let narrow = SimLinkFault::Narrow(rng.range(BANDWIDTH_MIN, BANDWIDTH_MAX));
+    let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, SimLinkFault::Hold), (swarm.narrow, narrow)];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
-    let mut kinds: Vec<DrawnFault> = links.clone().map(DrawnFault::Link).collect();
+    let mut kinds: Vec<FaultCandidate> = links.clone().map(FaultCandidate::Link).collect();
     if swarm.clients {
-        kinds.push(DrawnFault::Clients(LinkFault::Stop));
-        kinds.extend(links.map(DrawnFault::Clients));
+        kinds.push(FaultCandidate::Clients(SimLinkFault::Stop));
+        kinds.extend(links.map(FaultCandidate::Clients));
     }
     let others = [
-        (swarm.drops, DrawnFault::Drop),
-        (swarm.clocks, DrawnFault::Clock),
-        (swarm.process_kills, DrawnFault::ProcessKill),
+        (swarm.drops, FaultCandidate::Drop),
+        (swarm.clocks, FaultCandidate::Clock),
+        (swarm.process_kills, FaultCandidate::ProcessKill),
     ];
     kinds.extend(others.into_iter().filter(|(on, _)| *on).map(|(_, kind)| kind));
     kinds
 }
 
 /// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
-pub(in crate::sim) fn is_allowed(world: &mut World, (from, to): Link, fault: LinkFault) -> bool {
-    let is_harmless = fault == LinkFault::Heal || from == CLIENTS || to == CLIENTS;
+pub(in crate::sim) fn is_allowed(world: &mut World, (from, to): Link, fault: SimLinkFault) -> bool {
+    let is_harmless = fault == SimLinkFault::Heal || from == CLIENTS || to == CLIENTS;
     is_harmless || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
 }
 
 /// Whether a link between brokers has a fault that can keep messages from arriving.
 pub(in crate::sim) fn any_link_broken(world: &World) -> bool {
-    world.network.has_cuts() || world.links.faulty().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
+    world.network.has_cuts() || world.links.faulty_links().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
 }
 
-pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: LinkFault) {
+pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: SimLinkFault) {
     let released = world.links.update_faults(link, |faults| match fault {
-        LinkFault::Stop => faults.is_cut = true,
-        LinkFault::Late(us) => (faults.delay, faults.jitter) = (MIN_EXTRA_DELAY, Duration::from_micros(us)),
-        LinkFault::Lose(per_million) => faults.loss_per_million = per_million,
-        LinkFault::Reorder(per_million) => faults.reordered_per_million = per_million,
-        LinkFault::Hold => faults.is_held = true,
-        LinkFault::Narrow(bytes_per_s) => faults.bytes_per_s = Some(bytes_per_s),
-        LinkFault::Heal => *faults = LinkFaults::default(),
+        SimLinkFault::Stop => faults.is_cut = true,
+        SimLinkFault::Late(us) => (faults.delay, faults.jitter) = (MIN_EXTRA_DELAY, Duration::from_micros(us)),
+        SimLinkFault::Lose(per_million) => faults.loss_per_million = per_million,
+        SimLinkFault::Reorder(per_million) => faults.reordered_per_million = per_million,
+        SimLinkFault::Hold => faults.is_held = true,
+        SimLinkFault::Narrow(bytes_per_s) => faults.bytes_per_s = Some(bytes_per_s),
+        SimLinkFault::Heal => *faults = LinkFaults::default(),
     });
     if !released.is_empty() {
         *world.counts.entry("bursts of held messages").or_default() += 1;
     }
     for message in released {
-        world.transmit(link.0, link.1, world.now, message);
+        world.schedule_delivery(link.0, link.1, world.now, message);
     }
-    world.release_stopped(link);
+    world.release_stalled(link);
 }
 
 /// Drops the next request of an API to a broker, or the next response.
-pub(in crate::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, of_responses: bool) {
-    world.links.drop_next(DropRule { of_responses, api: format!("{api:?}"), sender: Some(broker), remaining: 1 });
+pub(in crate::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, drops_responses: bool) {
+    world.links.drop_next(MessageDropRule {
+        drops_responses,
+        api: format!("{api:?}"),
+        sender: Some(broker),
+        remaining: 1,
+    });
 }
 
 /// Heals the links between brokers, or all links.
 pub(in crate::sim) fn heal(world: &mut World, clients_too: bool) {
     let of_brokers = |(from, to): Link| from != CLIENTS && to != CLIENTS;
-    let faulty = world.links.faulty().map(|(link, _)| link).filter(|link| clients_too || of_brokers(*link));
+    let faulty = world.links.faulty_links().map(|(link, _)| link).filter(|link| clients_too || of_brokers(*link));
     for link in faulty.collect::<Vec<_>>() {
-        inject(world, link, LinkFault::Heal);
+        inject(world, link, SimLinkFault::Heal);
     }
 }
 
@@ -241,20 +246,20 @@ pub(in crate::sim) fn heal_all(world: &mut World) {
 }
 
 /// Its name in a run's summary.
-pub(in crate::sim) fn summary_label((from, to): Link, fault: LinkFault) -> &'static str {
+pub(in crate::sim) fn summary_label((from, to): Link, fault: SimLinkFault) -> &'static str {
     let is_clients = from == CLIENTS || to == CLIENTS;
     match (fault, is_clients) {
-        (LinkFault::Stop, _) => "clients' links stopped",
-        (LinkFault::Late(_), false) => "late links",
-        (LinkFault::Late(_), true) => "clients' links late",
-        (LinkFault::Lose(_), false) => "lossy links",
-        (LinkFault::Lose(_), true) => "clients' links lossy",
-        (LinkFault::Reorder(_), false) => "reordering links",
-        (LinkFault::Reorder(_), true) => "clients' links reordering",
-        (LinkFault::Hold, false) => "held links",
-        (LinkFault::Hold, true) => "clients' links held",
-        (LinkFault::Narrow(_), false) => "narrow links",
-        (LinkFault::Narrow(_), true) => "clients' links narrow",
-        (LinkFault::Heal, _) => "links healed",
+        (SimLinkFault::Stop, _) => "clients' links stopped",
+        (SimLinkFault::Late(_), false) => "late links",
+        (SimLinkFault::Late(_), true) => "clients' links late",
+        (SimLinkFault::Lose(_), false) => "lossy links",
+        (SimLinkFault::Lose(_), true) => "clients' links lossy",
+        (SimLinkFault::Reorder(_), false) => "reordering links",
+        (SimLinkFault::Reorder(_), true) => "clients' links reordering",
+        (SimLinkFault::Hold, false) => "held links",
+        (SimLinkFault::Hold, true) => "clients' links held",
+        (SimLinkFault::Narrow(_), false) => "narrow links",
+        (SimLinkFault::Narrow(_), true) => "clients' links narrow",
+        (SimLinkFault::Heal, _) => "links healed",
     }
 }

@@ -16,9 +16,9 @@ pub mod repeated;
 mod scenarios;
 
 use crate::sim::faults::disks::DiskSwarm;
-use crate::sim::faults::links::{LinkFault, LinkSwarm};
-use crate::sim::world::disk::{DamageKind, DiskFailure};
-use crate::sim::world::{self, PowerState, SimEvent, SimNode, StepOutcome, World};
+use crate::sim::faults::links::{LinkSwarm, SimLinkFault};
+use crate::sim::world::disk::{DiskDamageKind, DiskFailure};
+use crate::sim::world::{self, SimBroker, SimEvent, SimProcessState, SimStepOutcome, World};
 use kafka_protocol::messages::ApiKey;
 use kafkarium_command::link_faults::{Link, LinkFaults};
 use kafkarium_engine::broker::Broker;
@@ -60,7 +60,7 @@ pub enum SimFault {
     /// A broker's disk has a fault, or heals.
     Disk(BrokerId, SimDiskFault),
     /// The link from the first to the second has a fault, or heals; `CLIENTS` means all clients.
-    Link(BrokerId, BrokerId, LinkFault),
+    Link(BrokerId, BrokerId, SimLinkFault),
     /// The next request of an API to a broker is lost, or the next response.
     DropNext {
         /// The broker of the request or the response.
@@ -87,7 +87,7 @@ pub enum SimDiskFault {
     /// The last record on the disk of a broker that is down is damaged.
     DamageTail,
     /// Synced data is damaged; the number determines the place.
-    Damage(DamageKind, u32),
+    Damage(DiskDamageKind, u32),
     /// The disk is fast, works and has space again.
     Heal,
 }
@@ -144,13 +144,13 @@ impl FaultPlan {
             if at >= until {
                 return plan;
             }
-            let broker = *rng.pick(brokers).expect("a cluster has brokers");
-            let other = *rng.pick(brokers).expect("a cluster has brokers");
+            let broker = *rng.choose(brokers).expect("a cluster has brokers");
+            let other = *rng.choose(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.range(20, 4_000)).min(until);
             let slow_us = rng.range(1_000, 60_000);
             let possible = candidate_faults(swarm, broker, other, slow_us);
-            let Some((fault, remedy)) = rng.pick(&possible).copied() else { return plan };
-            plan.faults.extend([(at, fault), (back, remedy)]);
+            let Some((fault, recovery)) = rng.choose(&possible).copied() else { return plan };
+            plan.faults.extend([(at, fault), (back, recovery)]);
         }
     }
 
@@ -165,7 +165,7 @@ impl FaultPlan {
             if at >= until {
                 return;
             }
-            let broker = *rng.pick(brokers).expect("a cluster has brokers");
+            let broker = *rng.choose(brokers).expect("a cluster has brokers");
             let back = at.plus_millis(rng.range(20, 4_000)).min(until);
             self.faults.extend([(at, SimFault::Wipe(broker)), (back, SimFault::Start(broker))]);
         }
@@ -192,16 +192,16 @@ fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u6
         (swarm.cuts, SimFault::Isolate(broker), SimFault::HealLinks),
         (swarm.slow_links && is_pair, SimFault::Slow(broker, other, slow_us), SimFault::HealLinks),
     ];
-    kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, remedy)| (fault, remedy)).collect()
+    kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, recovery)| (fault, recovery)).collect()
 }
 
 impl world::InjectableFault for SimFault {
-    fn inject(&self, world: &mut World) -> StepOutcome {
+    fn inject(&self, world: &mut World) -> SimStepOutcome {
         inject_if_allowed(world, self)
     }
 }
 
-fn inject_if_allowed(world: &mut World, fault: &SimFault) -> StepOutcome {
+fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     let is_allowed = match fault {
         SimFault::PowerLoss(broker) => {
             is_healthy(world) || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
@@ -223,11 +223,11 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> StepOutcome {
         | SimFault::HealOneWay(..)
         | SimFault::HealLinks => true,
     };
-    let line = commands::line_of(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
+    let line = commands::format_fault(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
     if !is_allowed && !world.may_lose_records {
         world.trace.add_line(world.now, format_args!("refused {line}"));
         *world.counts.entry("faults refused").or_default() += 1;
-        return StepOutcome::default();
+        return SimStepOutcome::default();
     }
     world.trace.add_line(world.now, format_args!("fault {line}"));
     let before = FaultSnapshot::capture(world);
@@ -249,7 +249,7 @@ struct FaultSnapshot {
 
 #[derive(PartialEq)]
 struct BrokerFaultSnapshot {
-    power: PowerState,
+    power: SimProcessState,
     incarnation: u32,
     is_shutting_down: bool,
     directory: DirectoryId,
@@ -261,7 +261,7 @@ struct BrokerFaultSnapshot {
 
 impl FaultSnapshot {
     fn capture(world: &World) -> FaultSnapshot {
-        let broker = |node: &SimNode| BrokerFaultSnapshot {
+        let broker = |node: &SimBroker| BrokerFaultSnapshot {
             power: node.power,
             incarnation: node.incarnation,
             is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
@@ -274,20 +274,20 @@ impl FaultSnapshot {
         FaultSnapshot {
             brokers: world.nodes.values().map(broker).collect(),
             network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
-            links: world.links.faulty().collect(),
+            links: world.links.faulty_links().collect(),
         }
     }
 }
 
-fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
+fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     match *fault {
-        SimFault::Kill(broker) => world.kill(broker),
+        SimFault::Kill(broker) => world.kill_broker(broker),
         SimFault::PowerLoss(broker) => world.power_loss(broker),
-        SimFault::Wipe(broker) => world.wipe(broker),
-        SimFault::Stop(broker) => return world.stop(broker),
-        SimFault::Suspend(broker) => world.suspend(broker),
-        SimFault::Resume(broker) => world.resume(broker),
-        SimFault::Start(broker) => return world.start(broker),
+        SimFault::Wipe(broker) => world.wipe_disk(broker),
+        SimFault::Stop(broker) => return world.stop_broker(broker),
+        SimFault::Suspend(broker) => world.suspend_broker(broker),
+        SimFault::Resume(broker) => world.resume_broker(broker),
+        SimFault::Start(broker) => return world.start_broker(broker),
         SimFault::CutOneWay(from, to) => world.network.link_mut(from, to).is_cut = true,
         SimFault::Cut(a, b) => world.network.set_cut(a, b, true),
         SimFault::Isolate(broker) => {
@@ -302,7 +302,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
         }
         SimFault::HealOneWay(from, to) => {
             world.network.link_mut(from, to).is_cut = false;
-            links::inject(world, (from, to), LinkFault::Heal);
+            links::inject(world, (from, to), SimLinkFault::Heal);
         }
         SimFault::HealLinks => {
             world.network.heal();
@@ -315,9 +315,9 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
         SimFault::KillAll => {
             let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
             let died_healthy_at = (has_all_voters && is_healthy(world)).then_some(world.now);
-            world.nodes.values_mut().for_each(|node| node.died_healthy_at = died_healthy_at);
+            world.nodes.values_mut().for_each(|node| node.killed_in_sync_at = died_healthy_at);
             let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
-            ids.into_iter().for_each(|id| world.kill(id));
+            ids.into_iter().for_each(|id| world.kill_broker(id));
         }
     }
     if matches!(fault, SimFault::Cut(..) | SimFault::Isolate(_))
@@ -325,7 +325,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
     {
         *world.counts.entry(shape).or_default() += 1;
     }
-    StepOutcome::default()
+    SimStepOutcome::default()
 }
 
 /// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
@@ -347,7 +347,7 @@ fn has_pending_metadata(world: &World) -> bool {
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
 pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
     let lost = brokers_with_lost_records(world);
-    let stays = |node: &SimNode| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
+    let stays = |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
         && can_elect_without(world, broker)
         && world.nodes.iter().all(|(id, node)| *id == broker || stays(node))
@@ -372,7 +372,7 @@ fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
     for node in world.nodes.values_mut() {
         // A recovering voter is no voter yet.
         let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
-        if node.power == PowerState::On && node.broker.as_ref().is_some_and(is_back) {
+        if node.power == SimProcessState::On && node.broker.as_ref().is_some_and(is_back) {
             node.has_lost_records = false;
         }
     }
@@ -392,7 +392,7 @@ fn is_healthy(world: &World) -> bool {
 /// [`is_healthy`] for all brokers but `without`, which may be down or have lost records.
 pub(in crate::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
     world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
-        node.power == PowerState::On
+        node.power == SimProcessState::On
             && node.disk.fault().is_none()
             && node.broker.as_ref().is_some_and(|broker| {
                 // A broker in controlled shutdown counts as stopped.

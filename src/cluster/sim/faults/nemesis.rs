@@ -10,8 +10,8 @@
 use crate::sim::faults::injector::{FaultInjector, round_to_microsecond};
 use crate::sim::faults::scenarios::FaultScenario;
 use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
-use crate::sim::world::disk::DamageKind;
-use crate::sim::world::{PowerState, StepOutcome, World};
+use crate::sim::world::disk::DiskDamageKind;
+use crate::sim::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{EventKind, SnapshotScope};
 use kafkarium_engine::prng::Prng;
@@ -20,11 +20,11 @@ use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 
 /// Which kinds of triggered faults a seed has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct TriggerKinds {
+struct NemesisFaultKinds {
     /// A voter fails after its vote, before it knows the leader; another candidate has the same epoch.
     voters: bool,
     /// A broker that has just registered reaches the controller, but no other broker.
-    newcomers: bool,
+    new_brokers: bool,
     /// A follower's machine loses power just when its records were committed.
     power_losses: bool,
     /// A new leader is cut off from its followers, and soon fails.
@@ -46,7 +46,7 @@ struct TriggerKinds {
 pub struct Nemesis {
     rng: Prng,
     until: Instant,
-    kinds: TriggerKinds,
+    kinds: NemesisFaultKinds,
     /// The votes of the newest epoch with votes: voter and candidate.
     votes: Vec<(BrokerId, BrokerId)>,
     voting_epoch: i32,
@@ -58,13 +58,14 @@ pub struct Nemesis {
 }
 
 impl Nemesis {
-    /// A seed's choice: a third have no kind. Independently of that, an eighth have a voter that forgets.
+    /// Draws the fault kinds of a seed; a third of the seeds have none. Independently, in an eighth a voter loses its
+    /// vote.
     pub fn random(mut rng: Prng, mut vote_loss: Prng, until: Instant) -> Nemesis {
-        let is_there = rng.chance(2, 3);
-        let mut on = || is_there && rng.chance(1, 3);
-        let kinds = TriggerKinds {
+        let is_enabled = rng.chance(2, 3);
+        let mut on = || is_enabled && rng.chance(1, 3);
+        let kinds = NemesisFaultKinds {
             voters: on(),
-            newcomers: on(),
+            new_brokers: on(),
             power_losses: on(),
             new_leaders: on(),
             writers: on(),
@@ -79,7 +80,7 @@ impl Nemesis {
     }
 
     /// After a step. New faults are added to the plan too.
-    pub fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &StepOutcome) {
+    pub fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &SimStepOutcome) {
         let Some(broker) = outcome.stepped.filter(|_| world.now < self.until) else { return };
         for event in &outcome.events {
             let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
@@ -100,7 +101,7 @@ impl Nemesis {
                         inject_voter_restart(&mut injector, &mut self.votes);
                     }
                 }
-                EventKind::Registered { .. } if self.kinds.newcomers => isolate_new_broker(&mut injector, broker),
+                EventKind::Registered { .. } if self.kinds.new_brokers => isolate_new_broker(&mut injector, broker),
                 EventKind::BecameLeader { partition, leader_epoch, .. }
                     if self.kinds.new_leaders && leader_epoch > 0 && self.scenario.is_none() =>
                 {
@@ -109,9 +110,9 @@ impl Nemesis {
                 EventKind::LeaderElected { .. } | EventKind::IsrChanged { .. } | EventKind::TopicCreated { .. }
                     if self.kinds.controllers && injector.rng.chance(1, 12) =>
                 {
-                    let back_ms = injector.rng.range(50, 3_000);
+                    let recover_ms = injector.rng.range(50, 3_000);
                     let at_us = injector.rng.range(0, 1_500);
-                    injector.inject(at_us, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+                    injector.inject(at_us, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
                 }
                 EventKind::Appended { partition, .. } => self.on_append(world, plan, broker, partition),
                 EventKind::MetadataCommitted { offset } => {
@@ -128,7 +129,7 @@ impl Nemesis {
 
     /// A leader has appended records.
     fn on_append(&mut self, world: &mut World, plan: &mut FaultPlan, leader: BrokerId, partition: PartitionId) {
-        let TriggerKinds { writers, power_losses, catching_up, one_way_leaders, scenarios, .. } = self.kinds;
+        let NemesisFaultKinds { writers, power_losses, catching_up, one_way_leaders, scenarios, .. } = self.kinds;
         let is_cooled_down = world.now >= self.cooldown_until;
         let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
         let Some(state) = injector.partition_state(leader, partition) else { return };
@@ -139,13 +140,13 @@ impl Nemesis {
             return;
         }
         let followers: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| *id != leader).collect();
-        let Some(follower) = injector.rng.pick(&followers).copied() else { return };
+        let Some(follower) = injector.rng.choose(&followers).copied() else { return };
         if power_losses && injector.rng.chance(1, 100) {
-            let (at_us, back_ms) = (injector.rng.range(500, 30_000), injector.rng.range(30, 400));
-            injector.inject(at_us, SimFault::PowerLoss(follower), back_ms, SimFault::Start(follower));
+            let (at_us, recover_ms) = (injector.rng.range(500, 30_000), injector.rng.range(30, 400));
+            injector.inject(at_us, SimFault::PowerLoss(follower), recover_ms, SimFault::Start(follower));
         } else if writers && injector.rng.chance(1, 400) {
-            let (at_us, back_ms) = (injector.rng.range(60, 900), injector.rng.range(20, 1_500));
-            injector.inject(at_us, SimFault::Kill(follower), back_ms, SimFault::Start(follower));
+            let (at_us, recover_ms) = (injector.rng.range(60, 900), injector.rng.range(20, 1_500));
+            injector.inject(at_us, SimFault::Kill(follower), recover_ms, SimFault::Start(follower));
         } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
             cut_leader_from_controller(&mut injector, leader);
             self.cooldown_until = world.now.plus_millis(4_000);
@@ -162,8 +163,10 @@ impl Nemesis {
 /// Two candidates have the same epoch, and a voter has its vote for one of them on disk. The elected candidate is cut
 /// off, and the voter restarts before the other candidate asks it again.
 fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId, BrokerId)>) {
-    let candidates: Vec<BrokerId> = votes.iter().filter(|(voter, of)| voter == of).map(|(voter, _)| *voter).collect();
-    let Some((voter, elected)) = votes.iter().copied().find(|(voter, of)| voter != of && !candidates.contains(voter))
+    let candidates: Vec<BrokerId> =
+        votes.iter().filter(|(voter, candidate)| voter == candidate).map(|(voter, _)| *voter).collect();
+    let Some((voter, elected)) =
+        votes.iter().copied().find(|(voter, candidate)| voter != candidate && !candidates.contains(voter))
     else {
         return;
     };
@@ -172,10 +175,10 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
     let end_ms = injector.rng.range(200, 500);
     injector.inject(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
     injector.inject(0, SimFault::CutOneWay(elected, voter), end_ms, SimFault::HealLinks);
-    let asleep_ms = injector.rng.range(5, 9);
-    injector.inject(0, SimFault::CutOneWay(rival, voter), asleep_ms + 1, SimFault::HealOneWay(rival, voter));
+    let paused_ms = injector.rng.range(5, 9);
+    injector.inject(0, SimFault::CutOneWay(rival, voter), paused_ms + 1, SimFault::HealOneWay(rival, voter));
     let end = if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
-    injector.inject(4_000, end, asleep_ms, SimFault::Start(voter));
+    injector.inject(4_000, end, paused_ms, SimFault::Start(voter));
 }
 
 /// A metadata record is committed, and the voters without it are a majority together with one that forgets it. All
@@ -186,10 +189,10 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.image()) else { return false };
     let has_all =
         |id: &BrokerId| world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed);
-    let (with, without): (Vec<BrokerId>, Vec<BrokerId>) =
+    let (with_record, without_record): (Vec<BrokerId>, Vec<BrokerId>) =
         image.voters.keys().copied().filter(|id| *id != leader).partition(has_all);
-    let is_majority = without.len() + 1 > image.voters.len() / 2;
-    let Some(forgetful) = with.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8)) else {
+    let is_majority = without_record.len() + 1 > image.voters.len() / 2;
+    let Some(damaged_voter) = with_record.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8)) else {
         return false;
     };
     let position = u32::try_from(injector.rng.range(0, u64::from(u32::MAX))).expect("32 bits");
@@ -197,19 +200,19 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     let is_cut_off = injector.rng.chance(1, 2);
     if is_cut_off {
         let reconnect_ms = injector.random_ms(4_000, 8_000);
-        let deaf = without.iter().map(|id| (leader, *id)).chain([(forgetful, leader)]);
+        let deaf = without_record.iter().map(|id| (leader, *id)).chain([(damaged_voter, leader)]);
         deaf.for_each(|(from, to)| {
             injector.inject(0, SimFault::CutOneWay(from, to), reconnect_ms, SimFault::HealOneWay(from, to));
         });
     }
-    injector.inject(0, SimFault::KillAll, soon_ms, SimFault::Start(forgetful));
-    let damage = SimFault::Disk(forgetful, SimDiskFault::Damage(DamageKind::Quorum, position));
+    injector.inject(0, SimFault::KillAll, soon_ms, SimFault::Start(damaged_voter));
+    let damage = SimFault::Disk(damaged_voter, SimDiskFault::Damage(DiskDamageKind::Quorum, position));
     injector.inject(0, damage, if is_cut_off { soon_ms } else { late_ms }, SimFault::Start(leader));
     let others: Vec<BrokerId> =
-        injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != forgetful).collect();
+        injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != damaged_voter).collect();
     for id in others {
-        let back_ms = if with.contains(&id) { late_ms } else { soon_ms };
-        let back = round_to_microsecond(injector.world.now, back_ms * 1_000).min(injector.until);
+        let recover_ms = if with_record.contains(&id) { late_ms } else { soon_ms };
+        let back = round_to_microsecond(injector.world.now, recover_ms * 1_000).min(injector.until);
         injector.schedule(back, SimFault::Start(id));
     }
     true
@@ -222,9 +225,9 @@ fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     if !injector.rng.chance(1, 2) {
         return;
     }
-    let back_ms = injector.rng.range(100, 1_500);
+    let recover_ms = injector.rng.range(100, 1_500);
     for other in others {
-        injector.inject(0, SimFault::CutOneWay(broker, other), back_ms, SimFault::HealLinks);
+        injector.inject(0, SimFault::CutOneWay(broker, other), recover_ms, SimFault::HealLinks);
     }
 }
 
@@ -239,8 +242,8 @@ fn kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: Pa
             injector.inject(0, SimFault::CutOneWay(broker, follower), end_ms, SimFault::HealLinks);
         }
     }
-    let back_ms = end_ms + injector.rng.range(500, 3_000);
-    injector.inject(end_ms * 1_000, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+    let recover_ms = end_ms + injector.rng.range(500, 3_000);
+    injector.inject(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
 }
 
 /// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
@@ -251,7 +254,7 @@ fn kill_leader_in_catch_up(
     state: &PartitionState,
 ) -> bool {
     let world = &*injector.world;
-    let is_up = |id: &BrokerId| world.nodes[id].power == PowerState::On;
+    let is_up = |id: &BrokerId| world.nodes[id].power == SimProcessState::On;
     let end = |id: &BrokerId| world.nodes[id].disk.log_of(partition).map_or(0, |log| log.end_offset);
     let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
     let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
@@ -260,9 +263,9 @@ fn kill_leader_in_catch_up(
     if behind >= own_end || behind < high_watermark(world, successor, partition) {
         return false;
     }
-    let (at_us, back_ms) = (injector.rng.range(300, 4_000), injector.rng.range(1_500, 4_000));
-    injector.inject(0, SimFault::CutOneWay(leader, successor), back_ms, SimFault::HealLinks);
-    injector.inject(at_us, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    let (at_us, recover_ms) = (injector.rng.range(300, 4_000), injector.rng.range(1_500, 4_000));
+    injector.inject(0, SimFault::CutOneWay(leader, successor), recover_ms, SimFault::HealLinks);
+    injector.inject(at_us, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     true
 }
 

@@ -13,10 +13,10 @@ use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
-/// Time between two shapes, in milliseconds.
+/// Time between two network partitions, in milliseconds.
 const INTERVAL_MS_MIN: u64 = 500;
 const INTERVAL_MS_MAX: u64 = 6_000;
-/// How long one lasts, in milliseconds.
+/// How long a network partition lasts, in milliseconds.
 const DURATION_MS_MIN: u64 = 100;
 const DURATION_MS_MAX: u64 = 6_000;
 
@@ -34,13 +34,13 @@ pub(in crate::sim) fn plan_faults(
     let mut at = from;
     loop {
         at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        let heal_at = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         if at >= until {
             return;
         }
         let cuts = random_cuts(&mut rng, brokers);
         plan.faults.extend(cuts.into_iter().map(|(one, other)| (at, SimFault::Cut(one, other))));
-        plan.faults.push((back, SimFault::HealLinks));
+        plan.faults.push((heal_at, SimFault::HealLinks));
     }
 }
 

@@ -6,23 +6,23 @@
 //!
 //! Not here: the clients (`run/clients`), and the effect on a message (`command/link_faults.rs`).
 
-use crate::sim::faults::links::LinkFault;
+use crate::sim::faults::links::SimLinkFault;
 use crate::sim::faults::{FaultPlan, SimFault};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 
-/// Time between two, in milliseconds.
+/// Time between two repeated faults, in milliseconds.
 const INTERVAL_MS_MIN: u64 = 1_000;
 const INTERVAL_MS_MAX: u64 = 10_000;
 /// How many of a million messages are overtaken.
 const REORDERED_MIN: u64 = 5_000;
 const REORDERED_MAX: u64 = 200_000;
 /// How long a link reorders, in milliseconds.
-const REORDERS_MS_MIN: u64 = 500;
-const REORDERS_MS_MAX: u64 = 8_000;
-/// How often a broker restarts in vain.
+const REORDERING_MS_MIN: u64 = 500;
+const REORDERING_MS_MAX: u64 = 8_000;
+/// How often a broker restarts in a crash loop.
 const RESTARTS_MIN: u64 = 4;
 const RESTARTS_MAX: u64 = 12;
 /// How long it runs each time, in milliseconds: it is killed before it registers, or while it catches up.
@@ -32,26 +32,26 @@ const UPTIME_MS_MAX: u64 = 900;
 const OUTAGE_MS_MIN: u64 = 400;
 const OUTAGE_MS_MAX: u64 = 4_000;
 
-/// The kinds that a seed has.
+/// Which kinds of repeated faults a seed has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::sim) struct RepeatedFaults {
     /// Links that reorder, between brokers and to clients.
     pub reordering: bool,
     /// A broker that is killed whenever it is up.
     pub crash_loops: bool,
-    /// A crowd of impatient clients, and outages.
+    /// Outages, and many clients with short retry backoffs.
     pub retry_storms: bool,
 }
 
 impl RepeatedFaults {
-    /// A seed's choice.
+    /// Draws the kinds of a seed.
     pub fn random(rng: &mut Prng) -> RepeatedFaults {
         let mut on = || rng.chance(1, 5);
         RepeatedFaults { reordering: on(), crash_loops: on(), retry_storms: on() }
     }
 }
 
-/// Adds them to a plan.
+/// Adds the repeated faults to a plan.
 pub(in crate::sim) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
@@ -81,46 +81,47 @@ pub(in crate::sim) fn plan_faults(
 fn plan_reordering(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
     let (from, to) = random_link(rng, brokers);
     let share = u32::try_from(rng.range(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
-    let back = at.plus_millis(rng.range(REORDERS_MS_MIN, REORDERS_MS_MAX)).min(until);
+    let recover_at = at.plus_millis(rng.range(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
     let is_clients = from == CLIENTS || to == CLIENTS;
-    let remedy = if is_clients { SimFault::Link(from, to, LinkFault::Heal) } else { SimFault::HealOneWay(from, to) };
-    plan.faults.extend([(at, SimFault::Link(from, to, LinkFault::Reorder(share))), (back, remedy)]);
+    let recovery =
+        if is_clients { SimFault::Link(from, to, SimLinkFault::Heal) } else { SimFault::HealOneWay(from, to) };
+    plan.faults.extend([(at, SimFault::Link(from, to, SimLinkFault::Reorder(share))), (recover_at, recovery)]);
 }
 
 /// Two brokers, or a broker and its clients.
 fn random_link(rng: &mut Prng, brokers: &[BrokerId]) -> Link {
-    let broker = *rng.pick(brokers).expect("a cluster has brokers");
+    let broker = *rng.choose(brokers).expect("a cluster has brokers");
     let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != broker).chain([CLIENTS]).collect();
-    let other = *rng.pick(&others).expect("clients at least");
+    let other = *rng.choose(&others).expect("clients at least");
     if rng.chance(1, 2) { (broker, other) } else { (other, broker) }
 }
 
 /// Restarts a broker several times, and kills it each time.
 fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
-    let broker = *rng.pick(brokers).expect("a cluster has brokers");
+    let broker = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = at;
     for _ in 0..rng.range(RESTARTS_MIN, RESTARTS_MAX) {
-        let back = at.plus_millis(rng.range(1, 100));
-        if back >= until {
+        let recover_at = at.plus_millis(rng.range(1, 100));
+        if recover_at >= until {
             return;
         }
-        plan.faults.extend([(at, SimFault::Kill(broker)), (back, SimFault::Start(broker))]);
-        at = back.plus_millis(rng.range(UPTIME_MS_MIN, UPTIME_MS_MAX));
+        plan.faults.extend([(at, SimFault::Kill(broker)), (recover_at, SimFault::Start(broker))]);
+        at = recover_at.plus_millis(rng.range(UPTIME_MS_MIN, UPTIME_MS_MAX));
     }
 }
 
 /// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
 fn plan_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
-    let back = at.plus_millis(rng.range(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
+    let recover_at = at.plus_millis(rng.range(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
     if rng.chance(1, 2) {
         plan.faults.push((at, SimFault::KillAll));
-        plan.faults.extend(brokers.iter().map(|broker| (back, SimFault::Start(*broker))));
+        plan.faults.extend(brokers.iter().map(|broker| (recover_at, SimFault::Start(*broker))));
         return;
     }
     for broker in brokers {
         for (from, to) in [(CLIENTS, *broker), (*broker, CLIENTS)] {
-            plan.faults.push((at, SimFault::Link(from, to, LinkFault::Stop)));
-            plan.faults.push((back, SimFault::Link(from, to, LinkFault::Heal)));
+            plan.faults.push((at, SimFault::Link(from, to, SimLinkFault::Stop)));
+            plan.faults.push((recover_at, SimFault::Link(from, to, SimLinkFault::Heal)));
         }
     }
 }

@@ -20,12 +20,12 @@ pub(in crate::sim) enum FaultScenario {
     /// killed when it has become the leader.
     DivergentTails { partition: PartitionId, first: BrokerId },
     /// A follower is cut off with records that its leader then loses. The leader leads again when it reconnects (KIP-320).
-    StaleFollower { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: ScenarioPhase },
+    StaleFollower { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: StaleFollowerPhase },
 }
 
-/// The phases of the second scenario.
+/// The phases of [`FaultScenario::StaleFollower`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::sim) enum ScenarioPhase {
+pub(in crate::sim) enum StaleFollowerPhase {
     /// Waits for another leader.
     NewLeader,
     /// Waits for the old leader in the ISR.
@@ -34,7 +34,7 @@ pub(in crate::sim) enum ScenarioPhase {
 }
 
 impl FaultScenario {
-    /// Begins one, if three replicas are in sync.
+    /// Begins a scenario, if three replicas are in sync.
     pub fn begin(
         injector: &mut FaultInjector,
         leader: BrokerId,
@@ -69,8 +69,8 @@ impl FaultScenario {
                             SimFault::HealOneWay(broker, id),
                         );
                     }
-                    let back_ms = end_ms + injector.random_ms(700, 1_800);
-                    injector.inject(end_ms * 1_000, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+                    let recover_ms = end_ms + injector.random_ms(700, 1_800);
+                    injector.inject(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
                     true
                 }
                 _ => false,
@@ -78,20 +78,20 @@ impl FaultScenario {
             FaultScenario::StaleFollower { partition, leader, follower, phase } => {
                 let (partition, leader, follower) = (*partition, *leader, *follower);
                 match (*phase, event) {
-                    (ScenarioPhase::NewLeader, EventKind::BecameLeader { partition: now, .. })
+                    (StaleFollowerPhase::NewLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker != leader =>
                     {
-                        *phase = ScenarioPhase::Isr;
+                        *phase = StaleFollowerPhase::Isr;
                         false
                     }
-                    (ScenarioPhase::Isr, EventKind::IsrChanged { partition: now, isr, .. })
+                    (StaleFollowerPhase::Isr, EventKind::IsrChanged { partition: now, isr, .. })
                         if *now == partition && isr.contains(&leader) && isr.len() > 1 =>
                     {
-                        *phase = ScenarioPhase::OldLeader;
+                        *phase = StaleFollowerPhase::OldLeader;
                         stop_current_leader(injector, partition, leader, broker);
                         false
                     }
-                    (ScenarioPhase::OldLeader, EventKind::BecameLeader { partition: now, .. })
+                    (StaleFollowerPhase::OldLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker == leader =>
                     {
                         reconnect_follower(injector, leader, follower);
@@ -113,8 +113,8 @@ fn begin_divergent_tails(
 ) -> FaultScenario {
     let at_ms = injector.random_ms(60, 500);
     injector.inject(0, SimFault::CutOneWay(leader, next), at_ms + 1, SimFault::HealOneWay(leader, next));
-    let back_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
-    injector.inject(at_ms * 1_000, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    let recover_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
+    injector.inject(at_ms * 1_000, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     FaultScenario::DivergentTails { partition, first: leader }
 }
 
@@ -132,19 +132,19 @@ fn begin_stale_follower(
         injector.inject(at_ms * 1_000, SimFault::CutOneWay(id, follower), PHASE_MS, SimFault::HealOneWay(id, follower));
         injector.inject(at_ms * 1_000, SimFault::CutOneWay(follower, id), PHASE_MS, SimFault::HealOneWay(follower, id));
     }
-    let back_ms = at_ms + injector.random_ms(50, 400);
-    injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
-    FaultScenario::StaleFollower { partition, leader, follower, phase: ScenarioPhase::NewLeader }
+    let recover_ms = at_ms + injector.random_ms(50, 400);
+    injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    FaultScenario::StaleFollower { partition, leader, follower, phase: StaleFollowerPhase::NewLeader }
 }
 
 /// Stops or kills the present leader.
 fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, successor: BrokerId, source: BrokerId) {
     let Some(state) = injector.partition_state(source, partition) else { return };
     let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
-    let (at_ms, is_orderly) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
-    let fault = if is_orderly { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
-    let back_ms = at_ms + injector.random_ms(1_500, 3_000);
-    injector.inject(at_ms * 1_000, fault, back_ms, SimFault::Start(leader));
+    let (at_ms, is_controlled) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
+    let fault = if is_controlled { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
+    let recover_ms = at_ms + injector.random_ms(1_500, 3_000);
+    injector.inject(at_ms * 1_000, fault, recover_ms, SimFault::Start(leader));
 }
 
 /// Reconnects the follower to its old leader first, and to the others a little later.

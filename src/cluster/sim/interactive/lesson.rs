@@ -7,7 +7,7 @@
 
 use super::{InteractiveSim, NORMAL_SPEED};
 use crate::sim::run::SimRun;
-use crate::sim::run::timeline::Timeline;
+use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{Command, Reply, RunLimit};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::view::{LessonAction, LessonView};
@@ -23,13 +23,13 @@ pub trait SimLessonDriver: Send {
     /// Whether its reader may change the cluster now.
     fn allows_changes(&self) -> bool;
     /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
-    fn suspend(&mut self, timeline: &Timeline);
+    fn suspend(&mut self, timeline: &SimTimeline);
     /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
-    fn handle_action(&mut self, action: &LessonAction, timeline: &mut Timeline);
+    fn handle_action(&mut self, action: &LessonAction, timeline: &mut SimTimeline);
     /// How fast time should pass now, in thousandths of real time.
     fn speed_permille(&self, now: Instant) -> u32;
     /// Advances time up to a moment, as far as the lesson allows.
-    fn run(&mut self, due: Instant, timeline: &mut Timeline);
+    fn run(&mut self, due: Instant, timeline: &mut SimTimeline);
     fn view(&self, now: Instant) -> LessonView;
 }
 
@@ -42,7 +42,7 @@ impl InteractiveSim {
     pub fn with_lesson(
         run: SimRun,
         seed: u64,
-        open: impl FnOnce(&mut Timeline) -> Box<dyn SimLessonDriver>,
+        open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>,
     ) -> InteractiveSim {
         let mut sim = InteractiveSim::paused(run, seed);
         sim.lesson = Some(open(&mut sim.timeline));
@@ -55,7 +55,7 @@ impl InteractiveSim {
         lesson.handle_action(action, &mut self.timeline);
         if !lesson.is_suspended() {
             self.is_paused = lesson.is_waiting();
-            self.due = self.timeline.now();
+            self.target_time = self.timeline.now();
         }
         self.last_view = None;
     }
@@ -82,8 +82,8 @@ impl InteractiveSim {
         let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else { return false };
         let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
         let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
-        self.due = self.due.max(self.timeline.now()) + passed;
-        lesson.run(self.due, &mut self.timeline);
+        self.target_time = self.target_time.max(self.timeline.now()) + passed;
+        lesson.run(self.target_time, &mut self.timeline);
         if lesson.is_waiting() {
             self.pause_here();
             self.last_view = None;
@@ -108,7 +108,7 @@ impl InteractiveSim {
         if !is_time_travel {
             // Time runs, so that the reader sees the effect.
             self.is_paused = false;
-            self.due = self.timeline.now();
+            self.target_time = self.timeline.now();
         }
         Ok(())
     }

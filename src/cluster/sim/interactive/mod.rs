@@ -12,23 +12,23 @@ pub use lesson::SimLessonDriver;
 
 use crate::execute::with_http_url;
 use crate::sim::run::execute::resolve_brokers;
-use crate::sim::run::execute::tail::SimTail;
-use crate::sim::run::timeline::Timeline;
-use crate::sim::run::{RunPhase, SimRun};
+use crate::sim::run::execute::tail::SimTailReader;
+use crate::sim::run::timeline::SimTimeline;
+use crate::sim::run::{SimPhase, SimRun};
 use crate::sim::world::World;
-use kafkarium_command::values::MessageApi;
+use kafkarium_command::values::MessageApiName;
 use kafkarium_command::{
-    Command, CommandDoc, CommandOutcome, Completion, Predicate, ProduceCommand, ProduceDraft, ProduceOptions, Reply,
-    RunLimit, command_docs, parse_line, resolve_selector,
+    ClusterPredicate, Command, CommandDoc, CommandOutcome, LineCompletion, ProduceCommand, ProduceFormInput,
+    ProduceOptions, Reply, RunLimit, command_docs, parse_line, resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
-use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, ReadRequest,
-    SimulationInfo, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest, WireMessage, WireRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, MessageRow, MessagesViewRequest,
+    PredictedEffect, SimulationInfo, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,42 +38,42 @@ use std::time::Duration;
 const ROUND_EVENTS_MAX: u32 = 2_000;
 /// The longest pause after a command, until real time has caught up, in milliseconds.
 const AHEAD_MAX_MS: u64 = 2_000;
-/// Thousandths: as fast as real time.
+/// The speed of real time, in thousandths.
 const NORMAL_SPEED: u32 = 1_000;
 /// The slowest and the fastest, in thousandths of real time.
-const SPEEDS: std::ops::RangeInclusive<u32> = 10..=1_000_000;
+const SPEED_RANGE: std::ops::RangeInclusive<u32> = 10..=1_000_000;
 /// The most virtual time that `run until` takes.
 const RUN_UNTIL_MAX: Duration = Duration::from_secs(60);
 /// A view updates rates and offsets after this virtual time, in milliseconds.
-const PROGRESS_MS: u64 = 50;
+const VIEW_REFRESH_MS: u64 = 50;
 /// How many of the next messages are shown, or those of how many steps.
 const PREDICTED_MESSAGES: usize = 6;
 const PREDICTED_STEPS: usize = 320;
 
 /// A simulation that a user drives: it advances virtual time with real time, executes commands and returns views.
 pub struct InteractiveSim {
-    timeline: Timeline,
+    timeline: SimTimeline,
     seed: u64,
     is_paused: bool,
     speed_permille: u32,
     /// Up to when virtual time may advance now.
-    due: Instant,
+    target_time: Instant,
     /// Step, time, clock and branch of the last view.
     last_view: Option<(u64, Instant, ClockMode, u32)>,
     commands: Vec<CommandDoc>,
     last_id: u64,
     replies: Vec<CommandReply>,
-    background_reply: Option<(String, Reply)>,
+    query_reply: Option<(String, Reply)>,
     has_reported_end: bool,
-    tails: BTreeMap<TailId, SimTail>,
+    tails: BTreeMap<TailId, SimTailReader>,
     /// The last forecast of messages, with its key.
-    prediction: Option<(PredictionKey, Vec<WireMessage>)>,
+    prediction: Option<(PredictionCacheKey, Vec<MessageRow>)>,
     /// APIs at whose messages time is paused.
     breakpoints: BTreeSet<&'static str>,
     /// The lesson of this cluster.
     lesson: Option<Box<dyn SimLessonDriver>>,
     /// The address of the HTTP API.
-    http: Option<String>,
+    http_url: Option<String>,
 }
 
 /// Finds messages at which time is paused.
@@ -85,16 +85,16 @@ struct BreakpointWatcher {
 }
 
 impl BreakpointWatcher {
-    fn new(breaks: &BTreeSet<&'static str>, world: &World) -> BreakpointWatcher {
+    fn new(breakpoints: &BTreeSet<&'static str>, world: &World) -> BreakpointWatcher {
         BreakpointWatcher {
-            breakpoints: breaks.clone(),
-            next: world.wire.as_ref().map_or(0, MessageRing::next_id),
+            breakpoints: breakpoints.clone(),
+            next: world.wire.as_ref().map_or(0, MessageCaptureRing::next_id),
             hit: None,
         }
     }
 
-    /// Whether one was sent since the last look.
-    fn check(&mut self, world: &World) -> bool {
+    /// Whether a message with a breakpoint was sent since the last call.
+    fn has_hit(&mut self, world: &World) -> bool {
         let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else { return false };
         let new = std::mem::replace(&mut self.next, ring.next_id())..ring.next_id();
         self.hit = new.filter_map(|id| ring.api_and_route(id)).find(|(api, _)| self.breakpoints.contains(api));
@@ -103,14 +103,14 @@ impl BreakpointWatcher {
 }
 
 /// The key of a forecast of messages: the moment (step, time, branch, commands given), whether routine counts, and the filter.
-type PredictionKey = ((u64, Instant, u32, usize), bool, String);
+type PredictionCacheKey = ((u64, Instant, u32, usize), bool, String);
 
 impl InteractiveSim {
     /// A run to watch from its beginning, at real time.
     pub fn new(run: SimRun, seed: u64) -> InteractiveSim {
-        let timeline = Timeline::with_observer(run);
+        let timeline = SimTimeline::with_observer(run);
         InteractiveSim {
-            due: timeline.now(),
+            target_time: timeline.now(),
             timeline,
             seed,
             is_paused: false,
@@ -119,13 +119,13 @@ impl InteractiveSim {
             commands: command_docs(),
             last_id: 0,
             replies: Vec::new(),
-            background_reply: None,
+            query_reply: None,
             has_reported_end: false,
             tails: BTreeMap::new(),
             prediction: None,
             breakpoints: BTreeSet::new(),
             lesson: None,
-            http: None,
+            http_url: None,
         }
     }
 
@@ -145,19 +145,19 @@ impl InteractiveSim {
             }
             self.timeline = ahead;
         }
-        let Some(step) = self.timeline.violation().map(|broken| broken.step) else { return false };
+        let Some(step) = self.timeline.violation().map(|violation| violation.step) else { return false };
         self.timeline.go_to_step(step);
         self.is_paused = true;
-        self.due = self.timeline.now();
+        self.target_time = self.timeline.now();
         true
     }
 
     /// The same, and reports which rule it is.
     pub fn show_violation(&mut self) -> bool {
         let is_broken = self.go_to_violation();
-        if let Some(broken) = self.timeline.violation().filter(|_| is_broken) {
-            let (reason, next) = (broken.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
-            self.push_reply(CommandId(0), "rewind --violation", CommandOutcome::Failed { reason, next });
+        if let Some(violation) = self.timeline.violation().filter(|_| is_broken) {
+            let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
+            self.push_reply(CommandId(0), "rewind --violation", CommandOutcome::Failed { reason, hint });
         }
         is_broken
     }
@@ -168,7 +168,7 @@ impl InteractiveSim {
     }
 
     /// The run, its past and its commands.
-    pub fn timeline(&self) -> &Timeline {
+    pub fn timeline(&self) -> &SimTimeline {
         &self.timeline
     }
 
@@ -178,15 +178,15 @@ impl InteractiveSim {
             return false;
         }
         let nanoseconds = real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
-        self.due = self.due + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+        self.target_time = self.target_time + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
         let mut events = 0;
-        let due = self.due;
-        let mut breaks = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
+        let due = self.target_time;
+        let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
         let is_behind = self.timeline.run_until(due, |world, _| {
             events += 1;
-            breaks.check(world) || events >= ROUND_EVENTS_MAX
+            breakpoints.has_hit(world) || events >= ROUND_EVENTS_MAX
         });
-        if let Some((api, route)) = breaks.hit {
+        if let Some((api, route)) = breakpoints.hit {
             self.pause_here();
             let outcome = CommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
             self.replies.push(CommandReply { id: CommandId(0), line: format!("break {api}"), outcome });
@@ -194,8 +194,8 @@ impl InteractiveSim {
         }
         if is_behind {
             // This machine is too slow for the speed: the remaining time is dropped.
-            self.due = self.timeline.now();
-        } else if self.timeline.phase() == RunPhase::Interactive {
+            self.target_time = self.timeline.now();
+        } else if self.timeline.phase() == SimPhase::Interactive {
             self.timeline.run_to(due.max(self.timeline.now()));
         }
         self.check_run_end();
@@ -207,7 +207,7 @@ impl InteractiveSim {
         if self.is_paused {
             return None;
         }
-        let left = self.timeline.next_at()?.since(self.due);
+        let left = self.timeline.next_event_at()?.since(self.target_time);
         let nanoseconds = left.as_nanos() * u128::from(NORMAL_SPEED) / u128::from(self.effective_speed_permille());
         Some(Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX)))
     }
@@ -215,8 +215,8 @@ impl InteractiveSim {
     /// Executes a command.
     pub fn execute(&mut self, command: Command) -> Reply {
         let command = command.redacted();
-        if let Err(refused) = self.check_lesson_allows(&command) {
-            return refused;
+        if let Err(error) = self.check_lesson_allows(&command) {
+            return error;
         }
         match command {
             Command::Pause => self.set_paused(true),
@@ -228,12 +228,12 @@ impl InteractiveSim {
             Command::Break { api, off } => self.set_breakpoint(api, off),
             Command::Rewind { by, to, violation, end } => self.rewind(by, to, violation, end),
             Command::Branch => self.fork(),
-            Command::Speed { speed } if SPEEDS.contains(&speed.permille) => {
+            Command::Speed { speed } if SPEED_RANGE.contains(&speed.permille) => {
                 self.speed_permille = speed.permille;
                 Reply::done(format!("Time runs ×{speed}."))
             }
             Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
-            Command::Status => with_http_url(self.timeline.query(Command::Status), self.http.as_deref()),
+            Command::Status => with_http_url(self.timeline.query(Command::Status), self.http_url.as_deref()),
             command if command.is_query() => self.timeline.query(command),
             command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
             command => {
@@ -248,40 +248,40 @@ impl InteractiveSim {
         if self.is_paused == is_paused {
             return Reply::failed(if is_paused { "paused already" } else { "time runs already" });
         }
-        if !is_paused && self.timeline.phase() == RunPhase::Done {
+        if !is_paused && self.timeline.phase() == SimPhase::Done {
             return Reply::failed("the run is over: go back in it, or give a command in its past");
         }
         self.is_paused = is_paused;
-        self.due = self.timeline.now();
+        self.target_time = self.timeline.now();
         Reply::done(if is_paused { "Time is paused." } else { "Time runs." })
     }
 
     /// Pauses time at the requested moment. Returns the moment as text.
     fn pause_here(&mut self) -> String {
         self.is_paused = true;
-        self.due = self.timeline.now();
+        self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
         format!("T {}.{:03} s, step {}", now / 1_000, now % 1_000, self.timeline.steps())
     }
 
     fn run_for(&mut self, time: Duration) -> Reply {
         let end = self.timeline.now() + time;
-        let mut breaks = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
-        self.timeline.run_until(end, |world, _| breaks.check(world));
-        if let Some((api, route)) = breaks.hit {
+        let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
+        self.timeline.run_until(end, |world, _| breakpoints.has_hit(world));
+        if let Some((api, route)) = breakpoints.hit {
             return Reply::done(format!("Stopped at {api}: {route}. {}.", self.pause_here()));
         }
         self.timeline.run_to(end);
         Reply::done(format!("{}.", self.pause_here()))
     }
 
-    fn run_until(&mut self, predicate: &Predicate) -> Reply {
+    fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
-        let has_come = predicate.check(self.timeline.world()).holds
+        let is_reached = predicate.check(self.timeline.world()).holds
             || self.timeline.run_until(end, |world, _| predicate.check(world).holds);
         let seen = predicate.check(self.timeline.world()).observed;
         let now = self.pause_here();
-        if has_come {
+        if is_reached {
             return Reply::done(format!("{seen}. {now}."));
         }
         Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))
@@ -309,14 +309,14 @@ impl InteractiveSim {
     fn step_messages(&mut self, count: u64, filter: &str) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         for _ in 0..count {
-            let arrivals = |world: &World| world.wire.as_ref().map(MessageRing::arrivals);
+            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrivals);
             let mut last = arrivals(self.timeline.world());
-            let has_come = self.timeline.run_until(end, |world, _| {
+            let is_reached = self.timeline.run_until(end, |world, _| {
                 let arrived = arrivals(world);
                 let is_new = std::mem::replace(&mut last, arrived) != arrived;
                 is_new && world.wire.as_ref().is_some_and(|ring| ring.matches_filter(ring.arrivals().1, filter))
             });
-            if !has_come {
+            if !is_reached {
                 let now = self.pause_here();
                 return Reply::failed(format!("no such message has arrived ({now})"));
             }
@@ -324,14 +324,14 @@ impl InteractiveSim {
         Reply::done(format!("{}.", self.pause_here()))
     }
 
-    fn set_breakpoint(&mut self, api: Option<MessageApi>, off: bool) -> Reply {
+    fn set_breakpoint(&mut self, api: Option<MessageApiName>, off: bool) -> Reply {
         match (api, off) {
-            (Some(MessageApi(api)), false) => {
+            (Some(MessageApiName(api)), false) => {
                 self.breakpoints.insert(api);
                 Reply::done(format!("Time pauses at each {api}."))
             }
-            (Some(MessageApi(api)), true) if self.breakpoints.remove(api) => Reply::done(format!("{api} passes.")),
-            (Some(MessageApi(api)), true) => Reply::failed(format!("time does not pause at {api}")),
+            (Some(MessageApiName(api)), true) if self.breakpoints.remove(api) => Reply::done(format!("{api} passes.")),
+            (Some(MessageApiName(api)), true) => Reply::failed(format!("time does not pause at {api}")),
             (None, _) => {
                 self.breakpoints.clear();
                 Reply::done("Every message passes.")
@@ -341,7 +341,7 @@ impl InteractiveSim {
 
     fn rewind(&mut self, by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> Reply {
         if violation {
-            if self.timeline.phase() == RunPhase::Interactive && self.timeline.violation().is_none() {
+            if self.timeline.phase() == SimPhase::Interactive && self.timeline.violation().is_none() {
                 return Reply::failed("every rule holds so far, and this world has no end to run to");
             }
             if !self.go_to_violation() {
@@ -354,7 +354,7 @@ impl InteractiveSim {
         let moment = match (by, to) {
             (Some(by), _) => Instant(now.0.saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX))),
             (None, Some(to)) => Instant::ZERO + to,
-            (None, None) => self.timeline.furthest(),
+            (None, None) => self.timeline.latest_time(),
         };
         if end && !self.timeline.is_in_the_past() {
             return Reply::failed("this is the latest moment already");
@@ -377,29 +377,29 @@ impl InteractiveSim {
     /// Real time catches up with a command's virtual time, within [`AHEAD_MAX_MS`].
     fn catch_up(&mut self) {
         let now = self.timeline.now();
-        let least = Instant::from_millis(now.as_millis().saturating_sub(AHEAD_MAX_MS));
-        self.due = if self.is_paused { now } else { self.due.max(least) };
+        let earliest = Instant::from_millis(now.as_millis().saturating_sub(AHEAD_MAX_MS));
+        self.target_time = if self.is_paused { now } else { self.target_time.max(earliest) };
     }
 
     fn check_run_end(&mut self) {
-        if self.timeline.phase() != RunPhase::Done {
+        if self.timeline.phase() != SimPhase::Done {
             self.has_reported_end = false;
         } else if !std::mem::replace(&mut self.has_reported_end, true) {
             self.is_paused = true;
             let summary = match self.timeline.violation() {
                 None => "The run is over: every rule held.".to_owned(),
-                Some(broken) => format!("The run is over. {} was broken.", broken.violation.rule),
+                Some(violation) => format!("The run is over. {} was broken.", violation.violation.rule),
             };
             let outcome = CommandOutcome::Done { summary, output: Vec::new() };
             self.replies.push(CommandReply { id: CommandId(0), line: "end of the run".to_owned(), outcome });
         }
     }
 
-    fn clock(&self) -> ClockMode {
+    fn clock_mode(&self) -> ClockMode {
         match (self.is_paused, self.timeline.is_in_the_past()) {
             (false, _) => ClockMode::Live { speed_permille: self.effective_speed_permille() },
             (true, true) => {
-                let behind = self.timeline.furthest().since(self.timeline.now());
+                let behind = self.timeline.latest_time().since(self.timeline.now());
                 ClockMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
             }
             (true, false) => ClockMode::Paused { stale_ms: None },
@@ -407,7 +407,7 @@ impl InteractiveSim {
     }
 
     /// The next messages, computed once for each moment and filter.
-    fn predict_messages(&mut self, request: &WireRequest) -> Vec<WireMessage> {
+    fn predict_messages(&mut self, request: &MessagesViewRequest) -> Vec<MessageRow> {
         let timeline = &self.timeline;
         let moment = (timeline.steps(), timeline.now(), timeline.branch(), timeline.commands().len());
         let key = (moment, request.routine, request.filter.clone());
@@ -432,7 +432,7 @@ impl InteractiveSim {
 
     pub fn reject(&mut self, line: &str, reason: &str) -> CommandId {
         let id = self.next_id();
-        self.push_reply(id, line, CommandOutcome::Failed { reason: reason.to_owned(), next: String::new() });
+        self.push_reply(id, line, CommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
         id
     }
 
@@ -442,13 +442,13 @@ impl InteractiveSim {
 
     /// Sets the address of the HTTP API.
     pub fn set_http_url(&mut self, url: &str) {
-        self.http = Some(url.to_owned());
+        self.http_url = Some(url.to_owned());
         self.last_view = None;
     }
 
-    /// What there is now.
+    /// The current state of the cluster.
     pub fn report(&self, scope: &ReportScope) -> ClusterReport {
-        self.timeline.report(self.clock(), scope)
+        self.timeline.report(self.clock_mode(), scope)
     }
 
     /// The events after one, by its number.
@@ -459,7 +459,7 @@ impl InteractiveSim {
 
 impl ConsoleBackend for InteractiveSim {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        let clock = self.clock();
+        let clock = self.clock_mode();
         self.last_view = Some((self.timeline.steps(), self.timeline.now(), clock, self.timeline.branch()));
         let mut view = self.timeline.refreshed_observer(clock, request).view(request);
         if let Some(request) = &request.wire {
@@ -483,7 +483,7 @@ impl ConsoleBackend for InteractiveSim {
             steps: self.timeline.steps(),
             is_past: self.timeline.is_in_the_past(),
         });
-        view.host.http.clone_from(&self.http);
+        view.host.http.clone_from(&self.http_url);
         view.lesson = self.lesson_view();
         Arc::new(view)
     }
@@ -496,17 +496,17 @@ impl ConsoleBackend for InteractiveSim {
         Ok(self.timeline.command_history(self.seed))
     }
 
-    fn changed(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewChange {
         let Some((steps, at, clock, branch)) = self.last_view else { return ViewChange::State };
-        let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock());
+        let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
         if !is_same_mode || branch != self.timeline.branch() || self.timeline.now() < at {
             return ViewChange::State;
         }
         if self.is_paused {
             return if steps == self.timeline.steps() { ViewChange::Nothing } else { ViewChange::State };
         }
-        match self.observer().change_since_view() {
-            ViewChange::Progress if self.timeline.now() < at.plus_millis(PROGRESS_MS) => ViewChange::Nothing,
+        match self.observer().change_since_last_view() {
+            ViewChange::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => ViewChange::Nothing,
             change => change,
         }
     }
@@ -515,13 +515,13 @@ impl ConsoleBackend for InteractiveSim {
         let id = self.next_id();
         let outcome = match parse_line(line) {
             Ok(command) => self.execute(command).into_outcome(),
-            Err(error) => CommandOutcome::Failed { reason: error.to_string(), next: String::new() },
+            Err(error) => CommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
         };
         self.push_reply(id, line, outcome);
         id
     }
 
-    fn replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<CommandReply> {
         std::mem::take(&mut self.replies)
     }
 
@@ -529,14 +529,14 @@ impl ConsoleBackend for InteractiveSim {
         self.observer().predict_effect(&parse_line(line).ok()?)
     }
 
-    fn undo_of(&self, line: &str) -> Option<String> {
+    fn undo_command(&self, line: &str) -> Option<String> {
         let pinned =
             resolve_selector(parse_line(line).ok()?, |selector| resolve_brokers(self.timeline.world(), selector))
                 .ok()?;
         pinned.undo().map(|undo| undo.to_string())
     }
 
-    fn complete(&self, line: &str) -> Completion {
+    fn complete(&self, line: &str) -> LineCompletion {
         kafkarium_command::complete(line, self.observer())
     }
 
@@ -548,25 +548,25 @@ impl ConsoleBackend for InteractiveSim {
         self.observer().topic_summaries(containing, limit)
     }
 
-    /// A question is independent of a lesson, and does not wait for it.
+    /// A query is independent of a lesson, and does not wait for it.
     fn send_query(&mut self, line: &str) {
         let reply = match parse_line(line) {
             Ok(command) if command.is_query() => self.timeline.query(command),
             Ok(command) => Reply::failed(format!("`{command}` is no question")),
             Err(error) => Reply::failed(error.to_string()),
         };
-        self.background_reply = Some((line.to_owned(), reply));
+        self.query_reply = Some((line.to_owned(), reply));
     }
 
     fn poll_query(&mut self) -> Option<(String, Reply)> {
-        self.background_reply.take()
+        self.query_reply.take()
     }
 
     fn lesson_action(&mut self, action: LessonAction) {
         self.handle_lesson_action(&action);
     }
 
-    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         let id = self.next_id();
         let command = Command::Produce(ProduceCommand::Records(ProduceOptions::from_draft(draft)));
         let line = command.to_string();
@@ -575,10 +575,10 @@ impl ConsoleBackend for InteractiveSim {
         id
     }
 
-    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
         self.last_id += 1;
         let id = TailId(self.last_id);
-        self.tails.insert(id, SimTail::new(request));
+        self.tails.insert(id, SimTailReader::new(request));
         id
     }
 
@@ -597,7 +597,7 @@ mod tests {
     use super::*;
     use kafkarium_observer::view::TailStart;
 
-    fn demo_sim(seed: u64) -> InteractiveSim {
+    fn loaded_sim(seed: u64) -> InteractiveSim {
         let mut sim = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
         execute_line(&mut sim, "demo");
         sim
@@ -617,29 +617,29 @@ mod tests {
 
     #[test]
     fn virtual_time_passes_with_real_time_times_the_speed_and_not_while_paused() {
-        let mut sim = demo_sim(1);
+        let mut sim = loaded_sim(1);
         advance(&mut sim, 1);
         assert_eq!(sim.timeline().now().as_millis(), 1_001);
-        assert!(execute_line(&mut sim, "speed 0.01").is_done());
+        assert!(execute_line(&mut sim, "speed 0.01").is_success());
         advance(&mut sim, 1);
         assert_eq!(sim.timeline().now().as_millis(), 1_011);
-        assert!(execute_line(&mut sim, "speed 10").is_done());
+        assert!(execute_line(&mut sim, "speed 10").is_success());
         advance(&mut sim, 1);
         assert_eq!(sim.timeline().now().as_millis(), 11_011);
-        assert!(execute_line(&mut sim, "pause").is_done());
+        assert!(execute_line(&mut sim, "pause").is_success());
         advance(&mut sim, 1);
         assert_eq!((sim.timeline().now().as_millis(), sim.time_to_next_event()), (11_011, None));
-        assert!(!execute_line(&mut sim, "speed 0.001").is_done());
-        assert!(!execute_line(&mut sim, "speed 1001").is_done());
+        assert!(!execute_line(&mut sim, "speed 0.001").is_success());
+        assert!(!execute_line(&mut sim, "speed 1001").is_success());
     }
 
     #[test]
     fn the_same_history_gives_the_same_view_however_often_it_is_viewed() {
         let request = ViewRequest::default();
         let final_view = |is_viewed: bool| {
-            let mut sim = demo_sim(7);
+            let mut sim = loaded_sim(7);
             advance(&mut sim, 2);
-            assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+            assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
             for _ in 0..10 {
                 advance(&mut sim, 1);
                 let _ = is_viewed.then(|| sim.view(&request));
@@ -655,11 +655,11 @@ mod tests {
 
     #[test]
     fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
-        let mut sim = demo_sim(3);
+        let mut sim = loaded_sim(3);
         advance(&mut sim, 2);
         let id = resolve_brokers(sim.timeline().world(), &"leader of orders-0".parse().expect("a broker"))
             .expect("a leader")[0];
-        assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+        assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
         advance(&mut sim, 3);
         let view = sim.view(&ViewRequest::default());
         let card = view.brokers.iter().find(|card| card.id == id).expect("a card");
@@ -668,12 +668,12 @@ mod tests {
         assert!(row.leader.is_some_and(|leader| leader != id));
         let ledger = view.ledger.expect("producers");
         assert!(ledger.acked > 100 && ledger.lost == 0 && ledger.readable > 100, "{ledger:?}");
-        assert!(execute_line(&mut sim, "undo").is_done());
+        assert!(execute_line(&mut sim, "undo").is_success());
         advance(&mut sim, 3);
         let view = sim.view(&ViewRequest::default());
         assert!(view.faults.is_empty() && view.brokers.iter().all(|card| !card.state.is_dead()));
-        assert!(execute_line(&mut sim, "undo").is_done(), "the load can be taken back too");
-        assert!(!execute_line(&mut sim, "undo").is_done(), "nothing is left to undo");
+        assert!(execute_line(&mut sim, "undo").is_success(), "the load can be taken back too");
+        assert!(!execute_line(&mut sim, "undo").is_success(), "nothing is left to undo");
     }
 
     fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
@@ -682,59 +682,60 @@ mod tests {
 
     #[test]
     fn stepping_and_rewinding_return_to_the_same_state() {
-        let mut sim = demo_sim(5);
+        let mut sim = loaded_sim(5);
         advance(&mut sim, 3);
-        assert!(execute_line(&mut sim, "step 10").is_done());
+        assert!(execute_line(&mut sim, "step 10").is_success());
         let there = position(&sim);
-        assert!(execute_line(&mut sim, "step --back").is_done());
+        assert!(execute_line(&mut sim, "step --back").is_success());
         assert_eq!(position(&sim).1, there.1 - 1);
-        assert!(execute_line(&mut sim, "step").is_done());
+        assert!(execute_line(&mut sim, "step").is_success());
         assert_eq!(position(&sim), there);
-        assert!(execute_line(&mut sim, "rewind 2s").is_done());
+        assert!(execute_line(&mut sim, "rewind 2s").is_success());
         assert!(position(&sim).0 < there.0 - 1_900);
         assert!(matches!(sim.view(&ViewRequest::default()).clock, ClockMode::Rewound { behind_ms: 1_900.. }));
-        assert!(execute_line(&mut sim, "rewind --end").is_done());
+        assert!(execute_line(&mut sim, "rewind --end").is_success());
         assert_eq!(position(&sim), there);
-        assert!(!execute_line(&mut sim, "rewind --end").is_done(), "this is the latest moment already");
-        assert!(!execute_line(&mut sim, "branch").is_done(), "nothing comes after it");
-        assert!(!execute_line(&mut sim, "rewind --violation").is_done(), "every rule holds");
+        assert!(!execute_line(&mut sim, "rewind --end").is_success(), "this is the latest moment already");
+        assert!(!execute_line(&mut sim, "branch").is_success(), "nothing comes after it");
+        assert!(!execute_line(&mut sim, "rewind --violation").is_success(), "every rule holds");
     }
 
     #[test]
     fn a_command_in_the_past_and_branch_forget_what_came_after() {
-        let mut sim = demo_sim(5);
+        let mut sim = loaded_sim(5);
         advance(&mut sim, 2);
-        assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+        assert!(execute_line(&mut sim, "kill leader of orders-0").is_success());
         advance(&mut sim, 2);
-        assert!(execute_line(&mut sim, "rewind --to 1500ms").is_done());
+        assert!(execute_line(&mut sim, "rewind --to 1500ms").is_success());
         assert_eq!(sim.timeline().commands().len(), 2, "the demo load and the kill");
-        assert!(execute_line(&mut sim, "branch").is_done());
+        assert!(execute_line(&mut sim, "branch").is_success());
         assert_eq!((sim.timeline().branch(), sim.timeline().commands().len()), (1, 1));
-        assert!(execute_line(&mut sim, "run 2s").is_done());
+        assert!(execute_line(&mut sim, "run 2s").is_success());
         assert_eq!(position(&sim).0, 3_500);
-        assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::PowerState::On));
-        assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_done());
+        assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::SimProcessState::On));
+        assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_success());
         let mut quiet = InteractiveSim::new(SimRun::interactive(5, 3), 5);
-        assert!(!execute_line(&mut quiet, "run until alive = 1").is_done(), "nobody dies");
+        assert!(!execute_line(&mut quiet, "run until alive = 1").is_success(), "nobody dies");
     }
 
     #[test]
     fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
-        let mut sim = demo_sim(6);
+        let mut sim = loaded_sim(6);
         advance(&mut sim, 2);
         let tail = sim.open_tail("orders", TailStart::Last(3));
         let before = position(&sim);
         let read = sim.poll_tail(tail, 100).records;
         assert!((3..=18).contains(&read.len()), "three of each of six partitions at most: {}", read.len());
         assert_eq!((position(&sim), sim.poll_tail(tail, 100).records.len()), (before, 0));
-        let draft = ProduceDraft { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceDraft::default() };
+        let draft =
+            ProduceFormInput { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceFormInput::default() };
         sim.produce(&draft);
         let done = |reply: &CommandReply| matches!(reply.outcome, CommandOutcome::Done { .. });
-        assert!(sim.replies().iter().all(done));
+        assert!(sim.take_replies().iter().all(done));
         advance(&mut sim, 1);
         let read = sim.poll_tail(tail, 10_000).records;
         assert_eq!(read.iter().filter(|record| record.value.is_none() && record.partition == 1).count(), 2);
-        assert!(execute_line(&mut sim, "rewind 2500ms").is_done());
+        assert!(execute_line(&mut sim, "rewind 2500ms").is_success());
         assert!(sim.poll_tail(tail, 10_000).records.is_empty(), "nothing is newer than what was read");
         sim.close_tail(tail);
         let nothing = sim.open_tail("nothing", TailStart::Start);

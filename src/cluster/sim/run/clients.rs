@@ -1,12 +1,13 @@
 //! The clients of a run, chosen by its seed. They write about a hundred records per second, most of them with
 //! idempotent producers, and read everything from the start; from time to time a consumer starts elsewhere.
 //!
-//! Not here: the behaviour of each client (`clients`), and clients that commands start (`commanded`).
+//! Not here: the behaviour of each client (`clients`), and clients that commands start (`execute/clients.rs`).
 
 use crate::sim::clients::{
-    ClientRole, MemberConfig, NewTopic, OperatorConfig, ProducerLoad, READERS_GROUP, RandomCommitter, ReaderConfig,
-    RebalanceProtocol, ShareMemberConfig, SimClient, SimClientId, SimConsumer, SimGroupMember, SimOperator,
-    SimProducer, SimShareMember, TopicCreator, TransferConfig, TransferProducer,
+    BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter, RebalanceProtocol,
+    ShareMemberConfig, SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole, SimConsumer,
+    SimConsumerConfig, SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember,
+    SimTopicCreator,
 };
 use crate::sim::world::{SimEvent, World};
 use kafkarium_client::consumer::StartOffset;
@@ -23,7 +24,7 @@ const PARTITIONS: i32 = 2;
 const REPLICAS: i16 = 3;
 /// The racks of a seed that has some.
 pub(in crate::sim) const RACKS: &str = "a,b,c";
-/// The delivery timeout of an impatient producer, in milliseconds.
+/// The short delivery timeout of some producers, in milliseconds.
 const SHORT_DELIVERY_MS_MIN: u64 = 1_600;
 const SHORT_DELIVERY_MS_MAX: u64 = 5_000;
 /// Time between two restarts of a producer that restarts, in milliseconds.
@@ -31,7 +32,7 @@ const RESTART_MS_MIN: u64 = 1_000;
 const RESTART_MS_MAX: u64 = 8_000;
 
 /// The topic of the accounts, in a seed that has transfers, and how many partitions it has.
-const ACCOUNTS: &str = "accounts";
+const ACCOUNTS_TOPIC: &str = "accounts";
 const ACCOUNT_PARTITIONS: i32 = 3;
 /// How many partitions the topic of the transactions has: enough for two coordinators, and few enough to be quick.
 const TRANSACTION_PARTITIONS: i32 = 2;
@@ -44,14 +45,14 @@ const GROUP_PARTITIONS: i32 = 2;
 const SESSION_MS_MIN: u64 = 1_200;
 const SESSION_MS_MAX: u64 = 4_000;
 /// The topic for the results of the first topic's records, in seeds that process them.
-const OUTPUT: &str = "processed";
+const OUTPUT_TOPIC: &str = "processed";
 const OUTPUT_PARTITIONS: i32 = 2;
 /// The transaction timeout, in milliseconds.
 const TRANSACTION_TIMEOUT_MS_MIN: u64 = 1_000;
 const TRANSACTION_TIMEOUT_MS_MAX: u64 = 6_000;
 
 /// The compacted topic, in seeds that have one, and the range of its `segment.ms`.
-const COMPACTED: &str = "compacted";
+const COMPACTED_TOPIC: &str = "compacted";
 const SEGMENT_MS_MIN: u64 = 100;
 const SEGMENT_MS_MAX: u64 = 2_000;
 
@@ -60,21 +61,21 @@ const COORDINATORS_SEGMENT_MIN: u64 = 300;
 const COORDINATORS_SEGMENT_MAX: u64 = 6_000;
 
 /// The topics whose records an operator deletes, by DeleteRecords and by retention, and the one that it deletes and creates again.
-const TRIMMED: &str = "trimmed";
-const EXPIRING: &str = "expiring";
-const RECREATED: &str = "reborn";
+const TRIMMED_TOPIC: &str = "trimmed";
+const EXPIRING_TOPIC: &str = "expiring";
+const RECREATED_TOPIC: &str = "reborn";
 /// The longest pause between two of its commands, in milliseconds.
 const OPERATOR_PAUSE_MS_MIN: u64 = 200;
 const OPERATOR_PAUSE_MS_MAX: u64 = 4_000;
 
-/// How many impatient clients a crowd has, how often each writes, and its retry backoff, in milliseconds. A shorter
+/// How many clients a retry storm has, how often each writes, and its retry backoff, in milliseconds. A shorter
 /// backoff only costs time: what counts is that all of them retry at once.
-const CROWD_MIN: u64 = 10;
-const CROWD_MAX: u64 = 16;
-const CROWD_INTERVAL_MS_MIN: u64 = 500;
-const CROWD_INTERVAL_MS_MAX: u64 = 3_000;
-const CROWD_BACKOFF_MS_MIN: u64 = 20;
-const CROWD_BACKOFF_MS_MAX: u64 = 80;
+const STORM_CLIENTS_MIN: u64 = 10;
+const STORM_CLIENTS_MAX: u64 = 16;
+const STORM_INTERVAL_MS_MIN: u64 = 500;
+const STORM_INTERVAL_MS_MAX: u64 = 3_000;
+const STORM_BACKOFF_MS_MIN: u64 = 20;
+const STORM_BACKOFF_MS_MAX: u64 = 80;
 
 /// The share group of a seed that has one.
 const SHARE_GROUP: &str = "sharers";
@@ -90,13 +91,13 @@ const SHARE_HEARTBEAT_MS: u64 = 500;
 const SHARE_PARTITIONS: i32 = 2;
 
 /// Changes the configuration of a cluster for its clients, before any broker has started.
-pub(in crate::sim) fn configure(world: &mut World, mut rng: Prng) {
+pub(in crate::sim) fn configure_cluster(world: &mut World, mut rng: Prng) {
     if rng.chance(1, 3) {
         let mut bytes = || rng.range(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
-        let (of_groups, of_transactions) = (bytes(), bytes());
+        let (offsets_bytes, txn_bytes) = (bytes(), bytes());
         world.configure(|cluster| {
-            cluster.offsets_topic_segment_bytes = of_groups;
-            cluster.transaction_topic_segment_bytes = of_transactions;
+            cluster.offsets_topic_segment_bytes = offsets_bytes;
+            cluster.transaction_topic_segment_bytes = txn_bytes;
         });
     }
     world.configure(|cluster| {
@@ -117,12 +118,12 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     if !rng.chance(1, 3) && !is_forced {
         return;
     }
-    create_topics(world, &[new_topic(ACCOUNTS, ACCOUNT_PARTITIONS, REPLICAS)]);
+    create_topics(world, &[new_topic(ACCOUNTS_TOPIC, ACCOUNT_PARTITIONS, REPLICAS)]);
     let shares_name = rng.chance(1, 4);
     for number in 0..rng.range(1, 2) {
         let timeout_ms = rng.range(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
-        let transfers = TransferConfig {
-            topic: ACCOUNTS.to_owned(),
+        let transfers = BankTransferConfig {
+            topic: ACCOUNTS_TOPIC.to_owned(),
             partitions: ACCOUNT_PARTITIONS,
             transactional_id: format!("bank-{}", if shares_name { 0 } else { number }),
             transaction_timeout_ms: i32::try_from(timeout_ms).expect("a few seconds"),
@@ -130,15 +131,15 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
             from: world.now.plus_millis(rng.range(0, 5_000)),
             until,
         };
-        let transferring = TransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
-        add_client(world, ClientRole::TransferProducer(Box::new(transferring)));
+        let transferring = BankTransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
+        add_client(world, SimClientRole::TransferProducer(Box::new(transferring)));
     }
     if rng.chance(1, 2) {
         world.late_ends_one_in = rng.range(LATE_ENDS_MIN, LATE_ENDS_MAX);
     }
-    let topics = vec![ACCOUNTS.to_owned()];
+    let topics = vec![ACCOUNTS_TOPIC.to_owned()];
     let begins_at = world.now;
-    add_consumer(world, ReaderConfig { read_committed: true, ..reader(topics, begins_at, until) });
+    add_consumer(world, SimConsumerConfig { read_committed: true, ..reader(topics, begins_at, until) });
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
@@ -151,17 +152,17 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
         ("segment.ms", rng.range(SEGMENT_MS_MIN, SEGMENT_MS_MAX).to_string()),
         ("min.cleanable.dirty.ratio", "0.01".to_owned()),
     ];
-    let topic = NewTopic { configs, ..new_topic(COMPACTED, 1, REPLICAS) };
+    let topic = NewTopic { configs, ..new_topic(COMPACTED_TOPIC, 1, REPLICAS) };
     create_topics(world, &[topic]);
     for _ in 0..rng.range(1, 2) {
-        let load = ProducerLoad {
+        let load = SimProducerConfig {
             until,
             is_tracked: false,
             is_compacted: true,
-            ..ProducerLoad::new(COMPACTED, 1, rng.range(20, 200))
+            ..SimProducerConfig::new(COMPACTED_TOPIC, 1, rng.range(20, 200))
         };
-        let acks = *rng.pick(&[Acks::All, Acks::All, Acks::Leader]).expect("a choice");
-        add_producer(world, ProducerLoad { acks, ..load }, rng.fork("producer"));
+        let acks = *rng.choose(&[Acks::All, Acks::All, Acks::Leader]).expect("a choice");
+        add_producer(world, SimProducerConfig { acks, ..load }, rng.fork("producer"));
     }
 }
 
@@ -169,27 +170,27 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
 pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
-        let committer = RandomCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
-        add_client(world, ClientRole::OffsetCommitter(Box::new(committer)));
+        let committer = RandomOffsetCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
+        add_client(world, SimClientRole::OffsetCommitter(Box::new(committer)));
     }
     if !rng.chance(2, 5) {
         return;
     }
     let processes = rng.chance(1, 2);
     let protocols = [RebalanceProtocol::Eager, RebalanceProtocol::Cooperative, RebalanceProtocol::Consumer];
-    let sharing = *rng.pick(&protocols).expect("a choice");
+    let sharing = *rng.choose(&protocols).expect("a choice");
     let is_mixed = sharing != RebalanceProtocol::Cooperative && rng.chance(1, 5);
     let has_churn = rng.chance(2, 3);
     let stalls_one_in = if rng.chance(1, 2) { rng.range(10, 60) } else { 0 };
     if processes {
-        create_topics(world, &[new_topic(OUTPUT, OUTPUT_PARTITIONS, REPLICAS)]);
+        create_topics(world, &[new_topic(OUTPUT_TOPIC, OUTPUT_PARTITIONS, REPLICAS)]);
     }
     for number in 0..rng.range(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
         let other =
             if sharing == RebalanceProtocol::Eager { RebalanceProtocol::Consumer } else { RebalanceProtocol::Eager };
         let timeout_ms = u32::try_from(rng.range(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
-        let config = MemberConfig {
+        let config = SimMemberConfig {
             group: READERS_GROUP.to_owned(),
             topics: vec!["topic-0".to_owned()],
             rebalance_protocol: if is_other { other } else { sharing },
@@ -200,17 +201,17 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
             work_ms: if rng.chance(1, 5) { rng.range(200, 2_000) } else { rng.range(1, 50) },
             membership_ms: has_churn.then(|| rng.range(800, 8_000)),
             stalls_one_in,
-            output: processes.then(|| (OUTPUT.to_owned(), OUTPUT_PARTITIONS)),
+            output: processes.then(|| (OUTPUT_TOPIC.to_owned(), OUTPUT_PARTITIONS)),
             from: world.now.plus_millis(rng.range(0, 6_000)),
             until,
         };
         let membership = SimGroupMember::new(world.next_client_id(), config, rng.fork("member"));
-        add_client(world, ClientRole::GroupMember(Box::new(membership)));
+        add_client(world, SimClientRole::GroupMember(Box::new(membership)));
     }
     if processes {
-        let topics = vec![OUTPUT.to_owned()];
+        let topics = vec![OUTPUT_TOPIC.to_owned()];
         let begins_at = world.now;
-        add_consumer(world, ReaderConfig { read_committed: true, ..reader(topics, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { read_committed: true, ..reader(topics, begins_at, until) });
     }
 }
 
@@ -232,7 +233,7 @@ pub(in crate::sim) fn add_share_clients(world: &mut World, mut rng: Prng, until:
             until,
         };
         let reading = SimShareMember::new(world.next_client_id(), config, rng.fork("member"));
-        add_client(world, ClientRole::ShareMember(Box::new(reading)));
+        add_client(world, SimClientRole::ShareMember(Box::new(reading)));
     }
 }
 
@@ -252,15 +253,19 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
         is_chosen.then(|| create_topics(world, &[topic]));
         is_chosen.then(|| (name.to_owned(), PARTITIONS))
     };
-    let trimmed = maybe_create(TRIMMED, Vec::new());
-    let expiring = maybe_create(EXPIRING, vec![("segment.ms", SEGMENT_MS_MIN.to_string())]);
-    let recreated = rng.chance(1, 2).then(|| (RECREATED.to_owned(), PARTITIONS));
+    let trimmed = maybe_create(TRIMMED_TOPIC, Vec::new());
+    let expiring = maybe_create(EXPIRING_TOPIC, vec![("segment.ms", SEGMENT_MS_MIN.to_string())]);
+    let recreated = rng.chance(1, 2).then(|| (RECREATED_TOPIC.to_owned(), PARTITIONS));
     for (name, _) in trimmed.iter().chain(&expiring).chain(&recreated) {
-        let load = ProducerLoad { until, is_tracked: false, ..ProducerLoad::new(name, PARTITIONS, rng.range(20, 200)) };
+        let load = SimProducerConfig {
+            until,
+            is_tracked: false,
+            ..SimProducerConfig::new(name, PARTITIONS, rng.range(20, 200))
+        };
         let delivery_timeout_ms = rng.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
-        add_producer(world, ProducerLoad { delivery_timeout_ms, ..load }, rng.fork("producer"));
+        add_producer(world, SimProducerConfig { delivery_timeout_ms, ..load }, rng.fork("producer"));
     }
-    let config = OperatorConfig {
+    let config = SimAdminConfig {
         brokers: world.nodes.keys().copied().collect(),
         replication_factor: usize::try_from(REPLICAS).expect("a few replicas"),
         moved,
@@ -271,27 +276,28 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
         from: world.now.plus_millis(rng.range(1_000, 5_000)),
         until,
     };
-    add_client(world, ClientRole::Operator(Box::new(SimOperator::new(config, rng.fork("operator")))));
+    add_client(world, SimClientRole::Operator(Box::new(SimAdminClient::new(config, rng.fork("operator")))));
 }
 
 /// Adds clients that read from the replicas in their rack, some of them with read_committed.
 pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until: Instant) {
-    let transfers = world.clients.values().any(|client| matches!(client.role, ClientRole::TransferProducer(_)));
+    let transfers = world.clients.values().any(|client| matches!(client.role, SimClientRole::TransferProducer(_)));
     for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
         let read_committed = transfers && rng.chance(1, 2);
-        let topics = vec![if read_committed { ACCOUNTS } else { "topic-0" }.to_owned()];
+        let topics = vec![if read_committed { ACCOUNTS_TOPIC } else { "topic-0" }.to_owned()];
         let begins_at = world.now.plus_millis(rng.range(0, 10_000));
         let rack = Some(rack.to_owned());
-        add_consumer(world, ReaderConfig { read_committed, rack, ..reader(topics, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { read_committed, rack, ..reader(topics, begins_at, until) });
     }
 }
 
-/// Adds a crowd of clients that write seldom and retry soon without a response.
+/// Adds many clients that write seldom and retry soon without a response.
 pub(in crate::sim) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: Instant) {
-    for _ in 0..rng.range(CROWD_MIN, CROWD_MAX) {
-        let interval_ms = rng.range(CROWD_INTERVAL_MS_MIN, CROWD_INTERVAL_MS_MAX);
-        let retry_backoff_ms = rng.range(CROWD_BACKOFF_MS_MIN, CROWD_BACKOFF_MS_MAX);
-        let load = ProducerLoad { until, retry_backoff_ms, ..ProducerLoad::new("topic-0", PARTITIONS, interval_ms) };
+    for _ in 0..rng.range(STORM_CLIENTS_MIN, STORM_CLIENTS_MAX) {
+        let interval_ms = rng.range(STORM_INTERVAL_MS_MIN, STORM_INTERVAL_MS_MAX);
+        let retry_backoff_ms = rng.range(STORM_BACKOFF_MS_MIN, STORM_BACKOFF_MS_MAX);
+        let load =
+            SimProducerConfig { until, retry_backoff_ms, ..SimProducerConfig::new("topic-0", PARTITIONS, interval_ms) };
         add_producer(world, load, rng.fork("producer"));
     }
 }
@@ -309,7 +315,7 @@ pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until
         if at >= until {
             return;
         }
-        let client = *rng.pick(&clients).expect("a seed has clients");
+        let client = *rng.choose(&clients).expect("a seed has clients");
         let pause_ms = if rng.chance(1, 3) { rng.range(2_000, 15_000) } else { rng.range(10, 2_000) };
         world.schedule(at, SimEvent::ClientPause { client });
         world.schedule(at.plus_millis(pause_ms).min(until), SimEvent::ClientResume { client });
@@ -324,14 +330,15 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
     create_topics(world, &topics);
     for number in 0..producers {
         let interval_ms = if choices.chance(1, 4) { choices.range(300, 2_000) } else { choices.range(10, 60) };
-        let topic = if number == 0 { &names[0] } else { choices.pick(&names).expect("a topic") };
-        let mut load = ProducerLoad { until, ..ProducerLoad::new(topic, PARTITIONS, interval_ms) };
+        let topic = if number == 0 { &names[0] } else { choices.choose(&names).expect("a topic") };
+        let mut load = SimProducerConfig { until, ..SimProducerConfig::new(topic, PARTITIONS, interval_ms) };
         if number > 0 {
             // The first producer starts at once, with `acks=all`.
             if choices.chance(1, 2) {
                 load.from = world.now.plus_millis(choices.range(1_000, 15_000));
             }
-            load.acks = *choices.pick(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None]).expect("a choice");
+            load.acks =
+                *choices.choose(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None]).expect("a choice");
         }
         if choices.chance(1, 4) {
             load.delivery_timeout_ms = choices.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
@@ -342,12 +349,13 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
         let rng = choices.fork("producer");
         add_producer(world, load, rng);
     }
-    add_consumer(world, ReaderConfig { is_tracked: true, ..reader(names.clone(), world.now, until) });
+    add_consumer(world, SimConsumerConfig { is_tracked: true, ..reader(names.clone(), world.now, until) });
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.range(1_000, 15_000));
-        let start =
-            *choices.pick(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)]).expect("a choice");
-        add_consumer(world, ReaderConfig { start, ..reader(names, begins_at, until) });
+        let start = *choices
+            .choose(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)])
+            .expect("a choice");
+        add_consumer(world, SimConsumerConfig { start, ..reader(names, begins_at, until) });
     }
 }
 
@@ -356,25 +364,25 @@ fn new_topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
 }
 
 fn create_topics(world: &mut World, topics: &[NewTopic]) {
-    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(topics))));
+    add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::new(topics))));
 }
 
 /// A reader of all records from the leaders, which does not report to the ledger.
-fn reader(topics: Vec<String>, begins_at: Instant, until: Instant) -> ReaderConfig {
+fn reader(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
     let start = StartOffset::Earliest;
-    ReaderConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
+    SimConsumerConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
 }
 
-fn add_producer(world: &mut World, load: ProducerLoad, rng: Prng) {
-    let producing = SimProducer::new(world.next_client_id(), load, rng, &mut world.ledger);
-    add_client(world, ClientRole::Producer(Box::new(producing)));
+fn add_producer(world: &mut World, load: SimProducerConfig, rng: Prng) {
+    let producer = SimProducer::new(world.next_client_id(), load, rng, &mut world.ledger);
+    add_client(world, SimClientRole::Producer(Box::new(producer)));
 }
 
-fn add_consumer(world: &mut World, config: ReaderConfig) {
-    add_client(world, ClientRole::Consumer(Box::new(SimConsumer::new(config))));
+fn add_consumer(world: &mut World, config: SimConsumerConfig) {
+    add_client(world, SimClientRole::Consumer(Box::new(SimConsumer::new(config))));
 }
 
-fn add_client(world: &mut World, role: ClientRole) {
+fn add_client(world: &mut World, role: SimClientRole) {
     let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
     world.add_client(SimClient::new(world.next_client_id(), role, brokers));
 }

@@ -3,7 +3,7 @@
 //! Not here: what a crash leaves in each directory (`world/disk`).
 
 use crate::sim::run::SimOptions;
-use crate::sim::world::{InjectableFault, SimEvent, StepOutcome, World};
+use crate::sim::world::{InjectableFault, SimEvent, SimStepOutcome, World};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -12,7 +12,7 @@ use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::Request;
-use kafkarium_protocol::ids::{BrokerId, LogDir};
+use kafkarium_protocol::ids::{BrokerId, LogDirNumber};
 use std::sync::Arc;
 
 /// One in so many seeds has several log directories. This excludes all seeds that were recorded before they existed.
@@ -28,22 +28,22 @@ const PAUSE_MS_MAX: u64 = 2_000;
 
 /// A request to move a replica. It is no fault, but happens like one, independent of the clients.
 #[derive(Debug)]
-struct MoveReplica {
+struct LogDirMove {
     broker: BrokerId,
     /// Selects one of the broker's replicas.
     index: usize,
-    dir: LogDir,
+    dir: LogDirNumber,
 }
 
-/// The moves of a seed that has some.
-pub(super) struct LogDirMoves {
+/// Plans the moves of replicas between log directories, in a seed that has several.
+pub(super) struct LogDirMovePlanner {
     dirs: u64,
     rng: Prng,
 }
 
-impl LogDirMoves {
+impl LogDirMovePlanner {
     /// Gives brokers several log directories in some seeds or on request, before any of them has started.
-    pub fn random(world: &mut World, options: SimOptions) -> Option<LogDirMoves> {
+    pub fn random(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
         let is_forced = options.has_log_dirs || options.mutant == Some(Mutant::MovedTooEarly);
         if options.seed % DIRS_ONE_IN != DIRS_REMAINDER && !is_forced {
             return None;
@@ -54,12 +54,12 @@ impl LogDirMoves {
         if rng.chance(1, 2) {
             world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_STEP_BYTES);
         }
-        Some(LogDirMoves { dirs, rng })
+        Some(LogDirMovePlanner { dirs, rng })
     }
 
     /// Plans moves until a moment.
     pub fn schedule(self, world: &mut World, until: Instant) {
-        let LogDirMoves { dirs, mut rng } = self;
+        let LogDirMovePlanner { dirs, mut rng } = self;
         let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
         let pause_ms = rng.range(PAUSE_MS_MIN, PAUSE_MS_MAX);
         let mut at = world.now;
@@ -68,16 +68,16 @@ impl LogDirMoves {
             if at >= until {
                 return;
             }
-            let broker = *rng.pick(&brokers).expect("a cluster has brokers");
-            let index = usize::try_from(rng.below(1 << 16)).expect("a small number");
-            let dir = LogDir(u8::try_from(rng.range(1, dirs)).expect("a few directories"));
-            world.schedule(at, SimEvent::Fault(Arc::new(MoveReplica { broker, index, dir })));
+            let broker = *rng.choose(&brokers).expect("a cluster has brokers");
+            let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
+            let dir = LogDirNumber(u8::try_from(rng.range(1, dirs)).expect("a few directories"));
+            world.schedule(at, SimEvent::Fault(Arc::new(LogDirMove { broker, index, dir })));
         }
     }
 }
 
-impl InjectableFault for MoveReplica {
-    fn inject(&self, world: &mut World) -> StepOutcome {
+impl InjectableFault for LogDirMove {
+    fn inject(&self, world: &mut World) -> SimStepOutcome {
         let broker = world.nodes.get(&self.broker).and_then(|node| node.broker.as_ref());
         let image = broker.map(|broker| Arc::clone(broker.image())).unwrap_or_default();
         let own: Vec<_> = image.partitions().filter(|(_, _, state)| state.replicas.contains(&self.broker)).collect();
@@ -89,6 +89,6 @@ impl InjectableFault for MoveReplica {
             let request = AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
             world.send_admin_request(self.broker, Request::AlterReplicaLogDirs(request));
         }
-        StepOutcome::default()
+        SimStepOutcome::default()
     }
 }

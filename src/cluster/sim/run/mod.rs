@@ -12,16 +12,16 @@ pub mod shrink;
 pub mod timeline;
 
 use crate::racks::Racks;
-use crate::sim::check::{InvariantCheckers, Violation, liveness, no_hanging_transaction, share_groups};
+use crate::sim::check::{InvariantCheckers, RuleViolation, liveness, no_hanging_transaction, share_groups};
 use crate::sim::faults;
 use crate::sim::faults::disks::DiskSwarm;
 use crate::sim::faults::links::LinkSwarm;
 use crate::sim::faults::nemesis::Nemesis;
 use crate::sim::faults::repeated::{self, RepeatedFaults};
 use crate::sim::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitions};
-use crate::sim::run::log_dir_moves::LogDirMoves;
-use crate::sim::run::probe::FetchProbe;
-use crate::sim::world::{SimNode, StepOutcome, World};
+use crate::sim::run::log_dir_moves::LogDirMovePlanner;
+use crate::sim::run::probe::ReadConsistencyProbe;
+use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::prng::Prng;
@@ -53,9 +53,9 @@ const STEP_PARTITIONS_MAX: u64 = 8;
 /// The name of the random generator for racks. With this name, seeds that were recorded before racks existed get none, and stay unchanged.
 const RACKS_RNG_NAME: &str = "racks 27696";
 /// How many brokers a simulated cluster has: its topics have three replicas.
-pub const BROKERS: RangeInclusive<u64> = 3..=9;
+pub const BROKER_COUNTS: RangeInclusive<u64> = 3..=9;
 /// How long the faults of a seed may last, in virtual seconds.
-pub const SECONDS: RangeInclusive<u64> = 1..=86_400;
+pub const FAULT_SECONDS: RangeInclusive<u64> = 1..=86_400;
 /// The rule for a failed assertion of the engine.
 pub const ASSERTION_RULE: &str = "an assertion of the engine";
 
@@ -67,11 +67,11 @@ pub struct SimOptions {
     /// How many brokers; drawn from the seed if not given.
     pub brokers: Option<i32>,
     /// Whether every event is printed, one line each.
-    pub log: bool,
+    pub prints_trace: bool,
     /// A planted bug.
     pub mutant: Option<Mutant>,
     /// Whether clients' messages are encoded and decoded.
-    pub has_codec: bool,
+    pub uses_codec: bool,
     /// How long the faults last, in virtual seconds; `SAFETY_MS` if not given.
     pub seconds: Option<u64>,
     /// Whether clients transfer amounts in transactions; drawn from the seed if not.
@@ -102,15 +102,15 @@ impl SimOptions {
 }
 
 /// A panic of the engine as a broken rule.
-pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> Violation {
+pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> RuleViolation {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it says no more");
-    Violation { rule: ASSERTION_RULE, what: text.to_owned() }
+    RuleViolation { rule: ASSERTION_RULE, what: text.to_owned() }
 }
 
 /// How a run ended.
 #[derive(Debug, Clone)]
-pub struct RunReport {
+pub struct SimRunReport {
     pub seed: u64,
     /// The hash of its trace.
     pub hash: u64,
@@ -127,19 +127,19 @@ pub struct RunReport {
     /// All faults, with those of the nemesis: this plan repeats the run exactly.
     pub plan: FaultPlan,
     /// What went wrong, if anything.
-    pub failure: Option<RunFailure>,
+    pub failure: Option<SimFailure>,
 }
 
-/// A rule was broken.
+/// A violated invariant, with the last trace lines before it.
 #[derive(Debug, Clone)]
-pub struct RunFailure {
-    /// Which, and how.
-    pub violation: Violation,
+pub struct SimFailure {
+    /// The violated invariant.
+    pub violation: RuleViolation,
     /// The last events before it.
     pub last_lines: Vec<String>,
 }
 
-impl fmt::Display for RunFailure {
+impl fmt::Display for SimFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for line in &self.last_lines {
             writeln!(f, "  {line}")?;
@@ -150,7 +150,7 @@ impl fmt::Display for RunFailure {
 
 /// What a run does now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RunPhase {
+pub enum SimPhase {
     /// Faults come and go.
     Safety,
     /// Everything is healed but one broker, which stays down: the others have to recover before the deadline.
@@ -181,20 +181,20 @@ pub struct SimRun {
     /// The planned faults, and those of the nemesis so far.
     pub plan: FaultPlan,
     nemesis: Option<Nemesis>,
-    fetch_probe: Option<FetchProbe>,
-    phase: RunPhase,
+    fetch_probe: Option<ReadConsistencyProbe>,
+    phase: SimPhase,
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
-    pending_violation: Option<Violation>,
+    pending_violation: Option<RuleViolation>,
 }
 
 /// Runs a seed to its end.
-pub fn run(options: SimOptions) -> RunReport {
-    SimRun::new(options, None).finish()
+pub fn run(options: SimOptions) -> SimRunReport {
+    SimRun::new(options, None).into_report()
 }
 
 /// Draws how much a cluster handles or sends at once.
-fn draw_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
+fn randomize_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
     if choices.chance(1, 3) {
         // A follower that lags gets its records in many small responses.
         world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
@@ -226,7 +226,7 @@ impl SimRun {
     /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
     #[must_use]
     pub fn without_plan(mut self) -> SimRun {
-        (self.phase, self.nemesis) = (RunPhase::Interactive, None);
+        (self.phase, self.nemesis) = (SimPhase::Interactive, None);
         self
     }
 
@@ -235,27 +235,27 @@ impl SimRun {
         let stream = |name| Prng::new(options.seed).fork(name);
         let mut choices = stream("choices");
         // Drawn even if it is given, so that the seed's other choices stay the same, and a written plan repeats its seed's run.
-        let drawn = *choices.pick(&[3, 3, 3, 4, 5]).expect("a choice");
+        let drawn = *choices.choose(&[3, 3, 3, 4, 5]).expect("a choice");
         let brokers = options.brokers.unwrap_or(drawn);
         let mut world = new_world(options, brokers);
-        draw_sizes(&mut world, &mut choices, options.seed);
-        clients::configure(&mut world, stream("coordinators"));
+        randomize_sizes(&mut world, &mut choices, options.seed);
+        clients::configure_cluster(&mut world, stream("coordinators"));
         add_clock_drift(&mut world, stream("drift"));
         let mut racks = stream(RACKS_RNG_NAME);
         let has_racks = racks.chance(1, 6);
         if has_racks {
             world.set_racks(&clients::RACKS.parse().expect("racks"));
         }
-        let moves = LogDirMoves::random(&mut world, options);
+        let moves = LogDirMovePlanner::random(&mut world, options);
         let mut run = SimRun::start(world);
         run.end_of_faults = run.world.now.plus_millis(options.safety_ms());
-        run.phase = RunPhase::Safety;
+        run.phase = SimPhase::Safety;
         clients::add_base_clients(&mut run.world, &mut choices, run.end_of_faults);
         add_optional_clients(&mut run.world, options, run.end_of_faults);
-        let mut again = stream("relapses");
-        let repeated = RepeatedFaults::random(&mut again);
+        let mut repeated_rng = stream("relapses");
+        let repeated = RepeatedFaults::random(&mut repeated_rng);
         if repeated.retry_storms {
-            clients::add_retry_storm_clients(&mut run.world, again.fork("crowd"), run.end_of_faults);
+            clients::add_retry_storm_clients(&mut run.world, repeated_rng.fork("crowd"), run.end_of_faults);
         }
         moves.into_iter().for_each(|moves| moves.schedule(&mut run.world, run.end_of_faults));
         if has_racks {
@@ -278,7 +278,7 @@ impl SimRun {
         let first_fault = run.world.now.plus_millis(choices.range(0, 2_000));
         let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
         let rng = run.world.rng().fork("plan");
-        run.fetch_probe = Some(FetchProbe::new(choices.fork("reader"), choices.range(10, 100)));
+        run.fetch_probe = Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.range(10, 100)));
         if plan.is_none() {
             let forgetting = stream("forgetting");
             run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
@@ -289,7 +289,7 @@ impl SimRun {
             links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, run.end_of_faults);
             let shapes = stream("shapes");
             network_partitions::plan_faults(&mut plan, shapes, &ids, first_fault, run.end_of_faults);
-            repeated::plan_faults(&mut plan, again, &ids, repeated, first_fault, run.end_of_faults);
+            repeated::plan_faults(&mut plan, repeated_rng, &ids, repeated, first_fault, run.end_of_faults);
             corruption::plan_faults(&mut plan, stream("damages"), &ids, first_fault, run.end_of_faults);
             plan.plan_wipes(stream("wipes"), &ids, first_fault, run.end_of_faults);
             plan
@@ -327,13 +327,13 @@ impl SimRun {
     fn start(world: World) -> SimRun {
         let (checkers, plan) = (InvariantCheckers::default(), FaultPlan::default());
         let end_of_faults = Instant::ZERO;
-        let (nemesis, fetch_probe, phase, pending_violation) = (None, None, RunPhase::Interactive, None);
+        let (nemesis, fetch_probe, phase, pending_violation) = (None, None, SimPhase::Interactive, None);
         let mut run = SimRun { world, checkers, plan, nemesis, fetch_probe, phase, end_of_faults, pending_violation };
         run.start_all_but(None);
         run
     }
 
-    pub fn phase(&self) -> RunPhase {
+    pub fn phase(&self) -> SimPhase {
         self.phase
     }
 
@@ -341,18 +341,18 @@ impl SimRun {
     ///
     /// # Errors
     /// The rule that is broken. The run can still continue.
-    pub fn step(&mut self) -> Result<Option<StepOutcome>, Violation> {
+    pub fn step(&mut self) -> Result<Option<SimStepOutcome>, RuleViolation> {
         if let Some(violation) = self.pending_violation.take() {
             return Err(violation);
         }
         let is_over = |end: Instant| self.world.next_event_at().is_none_or(|at| at > end);
         match self.phase {
-            RunPhase::Done => Ok(None),
-            RunPhase::Safety if is_over(self.end_of_faults) => {
+            SimPhase::Done => Ok(None),
+            SimPhase::Safety if is_over(self.end_of_faults) => {
                 self.world.advance_to(self.end_of_faults);
                 links::heal_all(&mut self.world);
                 self.world.late_ends_one_in = 0;
-                self.world.nodes.values_mut().for_each(SimNode::heal_disk);
+                self.world.nodes.values_mut().for_each(SimBroker::heal_disk);
                 let down = self.pick_broker_to_keep_down();
                 let deadline = self.world.now.plus_millis(LIVENESS_MS);
                 if let Some(down) = down {
@@ -362,15 +362,15 @@ impl SimRun {
                 self.start_all_but(None);
                 self.check_recovery(deadline)
             }
-            RunPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
+            SimPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
                 self.check_progress_without(down, deadline)
             }
-            RunPhase::Liveness { deadline, next_check } if is_over(next_check) => {
+            SimPhase::Liveness { deadline, next_check } if is_over(next_check) => {
                 self.world.advance_to(next_check);
                 self.check_recovery(deadline)
             }
-            RunPhase::Safety | RunPhase::OneBrokerDown { .. } | RunPhase::Liveness { .. } | RunPhase::Interactive => {
+            SimPhase::Safety | SimPhase::OneBrokerDown { .. } | SimPhase::Liveness { .. } | SimPhase::Interactive => {
                 let Some(outcome) = self.world.step() else { return Ok(None) };
                 if let Some(nemesis) = &mut self.nemesis {
                     nemesis.on_step(&mut self.world, &mut self.plan, &outcome);
@@ -387,18 +387,18 @@ impl SimRun {
     }
 
     /// Runs to the end, or to the first rule that is broken. An assertion of the engine that fails is a broken rule like any other.
-    pub fn finish(mut self) -> RunReport {
+    pub fn into_report(mut self) -> SimRunReport {
         let ended = catch_unwind(AssertUnwindSafe(|| self.run_to_end()));
         let broken = ended.unwrap_or_else(|panic| Some(panic_violation(&*panic)));
         let world = self.world;
-        let failure = broken.map(|violation| RunFailure {
+        let failure = broken.map(|violation| SimFailure {
             violation,
             last_lines: world.trace.last_lines().map(str::to_owned).collect(),
         });
-        RunReport {
+        SimRunReport {
             seed: world.seed(),
             hash: world.trace.hash(),
-            trace_lines: world.trace.count(),
+            trace_lines: world.trace.line_count(),
             virtual_ms: world.now.as_millis(),
             acked: world.clients.values().filter_map(|client| Some(client.as_producer()?.acked.len())).sum(),
             ledger: world.ledger_report(),
@@ -408,7 +408,7 @@ impl SimRun {
         }
     }
 
-    fn run_to_end(&mut self) -> Option<Violation> {
+    fn run_to_end(&mut self) -> Option<RuleViolation> {
         loop {
             match self.step() {
                 _ if self.world.trace.is_pipe_closed => return None,
@@ -420,7 +420,7 @@ impl SimRun {
     }
 
     /// Checks the rules after an event outside a step.
-    pub fn check(&mut self, outcome: &StepOutcome) {
+    pub fn check_invariants(&mut self, outcome: &SimStepOutcome) {
         if let Err(violation) = self.checkers.check(&self.world, outcome) {
             self.pending_violation.get_or_insert(violation);
         }
@@ -430,64 +430,68 @@ impl SimRun {
     fn pick_broker_to_keep_down(&mut self) -> Option<BrokerId> {
         let mut rng = Prng::new(self.world.seed()).fork("core");
         let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();
-        let down = *rng.pick(&ids)?;
+        let down = *rng.choose(&ids)?;
         if !rng.chance(1, 2) || !faults::can_recover_without(&mut self.world, down) {
             return None;
         }
-        self.world.kill(down);
+        self.world.kill_broker(down);
         *self.world.counts.entry("cores without one").or_default() += 1;
         Some(down)
     }
 
-    fn check_progress_without(&mut self, down: BrokerId, deadline: Instant) -> Result<Option<StepOutcome>, Violation> {
+    fn check_progress_without(
+        &mut self,
+        down: BrokerId,
+        deadline: Instant,
+    ) -> Result<Option<SimStepOutcome>, RuleViolation> {
         match liveness::pending_with_broker_down(&self.world, down) {
             None => {
                 self.start_all_but(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
             }
             Some(what) if self.world.now >= deadline => {
-                self.phase = RunPhase::Done;
+                self.phase = SimPhase::Done;
                 let what = format!("without broker {down}, {what}");
-                return Err(Violation { rule: liveness::RULE, what });
+                return Err(RuleViolation { rule: liveness::RULE, what });
             }
             Some(_) => {
                 self.start_all_but(Some(down));
                 let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
-                self.phase = RunPhase::OneBrokerDown { down, deadline, next_check };
+                self.phase = SimPhase::OneBrokerDown { down, deadline, next_check };
             }
         }
-        Ok(Some(StepOutcome::default()))
+        Ok(Some(SimStepOutcome::default()))
     }
 
-    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<StepOutcome>, Violation> {
+    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<SimStepOutcome>, RuleViolation> {
         match liveness::pending_recovery(&mut self.world) {
             None => {
-                self.phase = RunPhase::Done;
+                self.phase = SimPhase::Done;
                 self.checkers.check_final(&self.world)?;
             }
             Some(what) if self.world.now >= deadline => {
-                self.phase = RunPhase::Done;
+                self.phase = SimPhase::Done;
                 return Err(match no_hanging_transaction::find_hanging(&self.world) {
-                    Some(what) => Violation { rule: no_hanging_transaction::RULE, what },
-                    None => Violation { rule: liveness::RULE, what },
+                    Some(what) => RuleViolation { rule: no_hanging_transaction::RULE, what },
+                    None => RuleViolation { rule: liveness::RULE, what },
                 });
             }
             Some(_) => {
                 // A broker that was asked to stop may have stopped only now.
                 self.start_all_but(None);
                 let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
-                self.phase = RunPhase::Liveness { deadline, next_check };
+                self.phase = SimPhase::Liveness { deadline, next_check };
             }
         }
-        Ok(Some(StepOutcome::default()))
+        Ok(Some(SimStepOutcome::default()))
     }
 
     fn start_all_but(&mut self, down: Option<BrokerId>) {
         let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();
         for id in ids.into_iter().filter(|id| Some(*id) != down) {
-            self.world.resume(id);
-            let outcome = self.world.start(id);
-            self.check(&outcome);
+            self.world.resume_broker(id);
+            let outcome = self.world.start_broker(id);
+            self.check_invariants(&outcome);
         }
     }
 }
@@ -507,8 +511,8 @@ fn add_clock_drift(world: &mut World, mut rng: Prng) {
 /// The cluster of a run, before any broker has started.
 fn new_world(options: SimOptions, brokers: i32) -> World {
     let mut world = World::new(options.seed, brokers, Timing::Lab);
-    world.trace.is_printed = options.log;
-    world.has_codec = options.has_codec;
+    world.trace.is_printed = options.prints_trace;
+    world.uses_codec = options.uses_codec;
     world.may_lose_records = options.may_lose_records;
     world.plant_mutant(options.mutant);
     world

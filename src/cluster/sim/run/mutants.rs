@@ -17,7 +17,7 @@ const NOT_FOUND: &str = "not found";
 
 /// The result of a search for a seed that detects a mutant.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MutantSearch {
+pub struct MutantSearchResult {
     /// The planted bug.
     pub mutant: Mutant,
     /// The seed and the rule that found it.
@@ -25,16 +25,16 @@ pub struct MutantSearch {
     /// How many seeds were run.
     pub seeds: u64,
     /// How often other rules broke; an assertion of the engine counts under its own name.
-    pub others: BTreeMap<&'static str, u64>,
+    pub other_violations: BTreeMap<&'static str, u64>,
 }
 
 /// Runs seeds with the options `template` until their planted mutant is found.
 ///
 /// # Panics
 /// If none is planted.
-pub fn search(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> MutantSearch {
+pub fn find_detecting_seed(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> MutantSearchResult {
     let mutant = template.mutant.expect("a mutant is planted");
-    let mut result = MutantSearch { mutant, found: None, seeds: 0, others: BTreeMap::new() };
+    let mut result = MutantSearchResult { mutant, found: None, seeds: 0, other_violations: BTreeMap::new() };
     for seed in seeds {
         result.seeds += 1;
         match run::run(SimOptions { seed, ..template }).failure.map(|failure| failure.violation.rule) {
@@ -42,15 +42,15 @@ pub fn search(template: SimOptions, seeds: impl IntoIterator<Item = u64>) -> Mut
                 result.found = Some((seed, rule));
                 return result;
             }
-            Some(rule) => *result.others.entry(rule).or_default() += 1,
+            Some(rule) => *result.other_violations.entry(rule).or_default() += 1,
             None => {}
         }
     }
     result
 }
 
-/// The Markdown table, in the order of the stories.
-pub fn render_table(results: &[MutantSearch]) -> String {
+/// Renders the results as the Markdown table of `docs/mutants.md`.
+pub fn render_table(results: &[MutantSearchResult]) -> String {
     let mut text = String::from(TABLE_HEADER);
     for info in MUTANTS {
         let Some(result) = results.iter().find(|result| result.mutant == info.mutant) else { continue };
@@ -75,7 +75,7 @@ const TABLE_HEADER: &str = "# Mutants\n\n\
 
 /// A table's entry for a mutant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MutantEntry {
+pub struct MutantTableRow {
     /// The seed that found it; `None` if none did.
     pub seed: Option<u64>,
     /// How many seeds were run.
@@ -83,14 +83,14 @@ pub struct MutantEntry {
 }
 
 /// What a table records, by mutant.
-pub fn parse_table(table: &str) -> BTreeMap<Mutant, MutantEntry> {
+pub fn parse_table(table: &str) -> BTreeMap<Mutant, MutantTableRow> {
     let mut found = BTreeMap::new();
     for line in table.lines() {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
         let name = cells.get(1).map(|name| name.trim_matches('`')).and_then(Mutant::by_name);
         let seeds = cells.get(6).and_then(|seeds| seeds.parse().ok());
         if let (Some(mutant), Some(seed), Some(seeds)) = (name, cells.get(5), seeds) {
-            found.insert(mutant, MutantEntry { seed: seed.parse().ok(), seeds });
+            found.insert(mutant, MutantTableRow { seed: seed.parse().ok(), seeds });
         }
     }
     found
@@ -104,16 +104,18 @@ mod tests {
     fn a_table_that_was_written_is_read_again() {
         let (found, missed) = (Mutant::AckBeforeIsr, Mutant::NoPreVote);
         let results = [
-            MutantSearch {
+            MutantSearchResult {
                 mutant: found,
                 found: Some((17, "NoCommittedRecordLost")),
                 seeds: 17,
-                others: BTreeMap::new(),
+                other_violations: BTreeMap::new(),
             },
-            MutantSearch { mutant: missed, found: None, seeds: 2_000, others: BTreeMap::new() },
+            MutantSearchResult { mutant: missed, found: None, seeds: 2_000, other_violations: BTreeMap::new() },
         ];
-        let expected =
-            [(found, MutantEntry { seed: Some(17), seeds: 17 }), (missed, MutantEntry { seed: None, seeds: 2_000 })];
+        let expected = [
+            (found, MutantTableRow { seed: Some(17), seeds: 17 }),
+            (missed, MutantTableRow { seed: None, seeds: 2_000 }),
+        ];
         assert_eq!(parse_table(&render_table(&results)), BTreeMap::from(expected));
     }
 }

@@ -6,16 +6,16 @@
 //!
 //! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::world::disk::DiskFailure;
-use crate::sim::world::{PowerState, SimNode, World, wall_time};
-use kafkarium_engine::observe::{self, Event};
+use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
+use kafkarium_engine::observe::{self, BrokerEvent};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_engine::time::{Instant, format_duration};
-use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::active_faults::{self, FaultDescription};
-use kafkarium_observer::observation::{ClockReading, DisplayedFault, HostNote, Observer, ObserverConfig};
-use kafkarium_observer::view::{BrokerState, Capabilities, ClockMode, EventKind, FaultKind};
+use kafkarium_observer::observation::{ClusterTime, DisplayedFault, HostEventDescription, Observer, ObserverConfig};
+use kafkarium_observer::view::{BrokerState, ClockMode, FaultKind, HostCapabilities, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::EventId;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ const SNAPSHOT_INTERVAL_MS: u64 = 100;
 #[derive(Debug, Clone)]
 struct ObservedProcess {
     incarnation: u32,
-    power: PowerState,
+    power: SimProcessState,
     power_losses: u32,
     /// It is in controlled shutdown.
     is_stopping: bool,
@@ -54,12 +54,12 @@ impl SimObserver {
     /// Starts to observe a cluster, which then records its events.
     pub fn new(world: &mut World) -> SimObserver {
         world.observed_events = Some(Vec::new());
-        world.wire = Some(MessageRing::default());
+        world.wire = Some(MessageCaptureRing::default());
         let cluster = world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
         let setup = ObserverConfig {
             name: "simulated".to_owned(),
             bootstrap_servers: String::new(),
-            can: Capabilities {
+            can: HostCapabilities {
                 pause: true,
                 slow: true,
                 step: true,
@@ -67,21 +67,21 @@ impl SimObserver {
                 faults: true,
                 demo: true,
                 secure: world.expired_certs.is_some(),
-                ..Capabilities::default()
+                ..HostCapabilities::default()
             },
             quit_loses: None,
             utc_offset_s: 0,
             cluster,
             brokers: world.nodes.iter().map(|(id, node)| (*id, node.config.port)).collect(),
         };
-        let mut watch = SimObserver {
+        let mut feed = SimObserver {
             observer: Observer::new(setup),
             processes: BTreeMap::new(),
             active_faults: BTreeMap::new(),
             next_snapshot: Instant::ZERO,
         };
-        watch.update(world);
-        watch
+        feed.update(world);
+        feed
     }
 
     /// Processes new events.
@@ -91,7 +91,7 @@ impl SimObserver {
         if events.is_empty() && !is_due && !self.has_process_changed(world) {
             return;
         }
-        self.update_moment(world);
+        self.update_time(world);
         self.report_processes(world, &events);
         for event in &events {
             self.observer.apply_event(event);
@@ -104,27 +104,23 @@ impl SimObserver {
 
     /// Updates everything to this moment, for a view.
     pub fn refresh(&mut self, world: &World, clock: ClockMode) {
-        let moment = self.moment(world);
-        self.observer.set_time(ClockReading { clock, ..moment });
+        let moment = self.clock_reading(world);
+        self.observer.set_time(ClusterTime { clock, ..moment });
         self.take_snapshots(world);
     }
 
-    /// A rule is broken.
-    pub fn on_violation(&mut self, violation: &Violation) {
+    /// Reports a violated invariant.
+    pub fn on_violation(&mut self, violation: &RuleViolation) {
         self.observer.set_notice(Some(format!("{} is broken", violation.rule)));
         self.observer.record_rule_result(Err(violation.clone()));
     }
 
-    fn moment(&self, world: &World) -> ClockReading {
-        ClockReading {
-            at_ms: world.now.as_millis(),
-            wall_ms: wall_time(world.now).0,
-            clock: self.observer.moment().clock,
-        }
+    fn clock_reading(&self, world: &World) -> ClusterTime {
+        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: self.observer.time().clock }
     }
 
-    fn update_moment(&mut self, world: &World) {
-        self.observer.set_time(self.moment(world));
+    fn update_time(&mut self, world: &World) {
+        self.observer.set_time(self.clock_reading(world));
     }
 
     fn has_process_changed(&self, world: &World) -> bool {
@@ -136,7 +132,7 @@ impl SimObserver {
             })
     }
 
-    fn report_processes(&mut self, world: &World, events: &[Event]) {
+    fn report_processes(&mut self, world: &World, events: &[BrokerEvent]) {
         let removed: Vec<BrokerId> =
             self.processes.keys().filter(|id| !world.nodes.contains_key(id)).copied().collect();
         for id in removed {
@@ -146,11 +142,15 @@ impl SimObserver {
         for (id, node) in &world.nodes {
             if !self.processes.contains_key(id) {
                 self.observer.add_broker(*id, node.config.port);
-                let observed =
-                    ObservedProcess { incarnation: 0, power: PowerState::Off, power_losses: 0, is_stopping: false };
+                let observed = ObservedProcess {
+                    incarnation: 0,
+                    power: SimProcessState::Off,
+                    power_losses: 0,
+                    is_stopping: false,
+                };
                 self.processes.insert(*id, observed);
             }
-            let stops = |event: &Event| event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan;
+            let stops = |event: &BrokerEvent| event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan;
             if events.iter().any(stops) {
                 self.processes.get_mut(id).expect("was added").is_stopping = true;
                 self.observer.set_broker_state(*id, BrokerState::Stopping, None);
@@ -160,7 +160,7 @@ impl SimObserver {
     }
 
     /// Reports how a broker's process has changed since the last time.
-    fn report_process(&mut self, id: BrokerId, node: &SimNode) {
+    fn report_process(&mut self, id: BrokerId, node: &SimBroker) {
         let observed = self.processes.get_mut(&id).expect("every broker was seen");
         if (observed.incarnation, observed.power) == (node.incarnation, node.power) {
             return;
@@ -172,28 +172,28 @@ impl SimObserver {
                 power: node.power,
                 power_losses: node.power_losses,
                 is_stopping: observed.is_stopping
-                    && node.power != PowerState::Off
+                    && node.power != SimProcessState::Off
                     && node.incarnation == observed.incarnation,
             },
         );
-        let has_ended = before.power != PowerState::Off
-            && (node.power == PowerState::Off || node.incarnation != before.incarnation);
+        let has_ended = before.power != SimProcessState::Off
+            && (node.power == SimProcessState::Off || node.incarnation != before.incarnation);
         if has_ended {
-            let how = match () {
+            let exit = match () {
                 () if before.is_stopping => BrokerState::Stopped,
                 () if node.power_losses > before.power_losses => BrokerState::PowerLost,
                 () => BrokerState::Killed,
             };
-            self.observer.set_broker_state(id, how, None);
+            self.observer.set_broker_state(id, exit, None);
             self.observer.apply_stored_logs(id, &current_logs(&node.disk));
         }
-        if node.incarnation != before.incarnation && node.power != PowerState::Off {
+        if node.incarnation != before.incarnation && node.power != SimProcessState::Off {
             self.observer.set_broker_state(id, BrokerState::Starting, None);
             self.observer.set_broker_state(id, BrokerState::Running, None);
         }
         match (before.power, node.power) {
-            (_, PowerState::Suspended) => _ = self.observer.set_broker_state(id, BrokerState::Suspended, None),
-            (PowerState::Suspended, PowerState::On) => {
+            (_, SimProcessState::Suspended) => _ = self.observer.set_broker_state(id, BrokerState::Suspended, None),
+            (SimProcessState::Suspended, SimProcessState::On) => {
                 _ = self.observer.set_broker_state(id, BrokerState::Running, None)
             }
             _ => {}
@@ -204,14 +204,14 @@ impl SimObserver {
     fn take_snapshots(&mut self, world: &World) {
         for (id, node) in &world.nodes {
             match &node.broker {
-                Some(broker) if node.power == PowerState::On => {
-                    let scope = self.observer.next_scope(*id);
+                Some(broker) if node.power == SimProcessState::On => {
+                    let scope = self.observer.next_snapshot_scope(*id);
                     self.observer.apply_snapshot(&broker.snapshot(&scope, &node.disk, world.now));
                 }
                 _ => self.observer.read_selected_from_store(*id, &node.disk),
             }
         }
-        self.observer.set_client_traffic(world.flows());
+        self.observer.set_client_traffic(world.client_traffic());
         let faults = self.update_faults(world);
         self.observer.set_faults(faults);
         self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
@@ -222,9 +222,9 @@ impl SimObserver {
     /// The active faults, newest first. Reports new ones, and those that have ended.
     fn update_faults(&mut self, world: &World) -> Vec<DisplayedFault> {
         let found = find_faults(world);
-        let over: Vec<String> =
+        let ended: Vec<String> =
             self.active_faults.keys().filter(|text| !found.iter().any(|found| found.text == **text)).cloned().collect();
-        for text in over {
+        for text in ended {
             if let Some(event) = self.active_faults.remove(&text).and_then(|active_faults| active_faults.event) {
                 self.observer.end_event(event);
             }
@@ -237,28 +237,30 @@ impl SimObserver {
                 let text = found.text.clone();
                 let brokers = found.brokers();
                 let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
-                self.observer
-                    .record_link_event(&brokers, HostNote { kind, text, broker, cause: None, is_ongoing: true })
+                self.observer.record_link_event(
+                    &brokers,
+                    HostEventDescription { kind, text, broker, cause: None, is_ongoing: true },
+                )
             });
             self.active_faults.insert(found.text.clone(), ActiveFault { since: world.now, event });
         }
-        active_faults::to_faults(found, |text| {
+        active_faults::to_displayed_faults(found, |text| {
             self.active_faults.get(text).map_or(0, |active_faults| active_faults.since.as_millis())
         })
     }
 }
 
 /// The event for the start of a fault; stopped and suspended brokers have their own.
-fn fault_event_kind(found: &FaultDescription) -> Option<EventKind> {
-    match found.kind {
+fn fault_event_kind(fault: &FaultDescription) -> Option<TimelineEventKind> {
+    match fault.kind {
         FaultKind::Down | FaultKind::Suspended => None,
-        FaultKind::Cut => Some(EventKind::LinkCut),
-        FaultKind::Slow if found.text.starts_with("disk") => Some(EventKind::DiskSlow),
-        FaultKind::Slow => Some(EventKind::LinkSlow),
-        FaultKind::Loss => Some(EventKind::LinkLossy),
-        FaultKind::Disk => Some(EventKind::DiskFault),
-        FaultKind::Clock => Some(EventKind::Clock),
-        FaultKind::Access => Some(EventKind::Access),
+        FaultKind::Cut => Some(TimelineEventKind::LinkCut),
+        FaultKind::Slow if fault.text.starts_with("disk") => Some(TimelineEventKind::DiskSlow),
+        FaultKind::Slow => Some(TimelineEventKind::LinkSlow),
+        FaultKind::Loss => Some(TimelineEventKind::LinkLossy),
+        FaultKind::Disk => Some(TimelineEventKind::DiskFault),
+        FaultKind::Clock => Some(TimelineEventKind::Clock),
+        FaultKind::Access => Some(TimelineEventKind::Access),
     }
 }
 
@@ -273,18 +275,18 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
     let mut found = Vec::new();
     for (id, node) in &world.nodes {
         match node.power {
-            PowerState::Off => {
+            SimProcessState::Off => {
                 found.push(FaultDescription::new(
                     FaultKind::Down,
                     format!("broker {id} is down"),
                     &format!("start {id}"),
                 ));
             }
-            PowerState::Suspended => {
+            SimProcessState::Suspended => {
                 let undo = format!("resume {id}");
                 found.push(FaultDescription::new(FaultKind::Suspended, format!("broker {id} suspended"), &undo));
             }
-            PowerState::On => {}
+            SimProcessState::On => {}
         }
         if world.expired_certs.as_ref().is_some_and(|expired| expired.contains(id)) {
             let text = format!("certificate of {id} expired");

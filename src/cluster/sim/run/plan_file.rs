@@ -5,14 +5,14 @@
 //!
 //! Invariant: a plan that was written and read gives exactly the same run.
 
-use crate::sim::faults::commands::line_of;
-use crate::sim::faults::links::LinkFault;
+use crate::sim::faults::commands::format_fault;
+use crate::sim::faults::links::SimLinkFault;
 use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
-use crate::sim::run::{BROKERS, RunReport, SECONDS, SimOptions, SimRun};
+use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunReport};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::values::duration_argument;
+use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection, parse_line,
+    BrokerSelector, ClockCommand, Command, DiskCommand, DropCommand, LinkCommand, RequestOrResponse, parse_line,
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -21,24 +21,24 @@ use std::fmt::Write;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// How long before a broken rule a demo stops first, in milliseconds.
-const JUST_BEFORE_MS: u64 = 1_000;
+/// How long before a broken rule a lesson stops first, in milliseconds.
+const PAUSE_BEFORE_MS: u64 = 1_000;
 
 /// A plan with the options of its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlanFile {
+pub struct FaultPlanFile {
     /// The options of the run, with its number of brokers.
     pub options: SimOptions,
     /// The faults.
     pub plan: FaultPlan,
 }
 
-impl PlanFile {
+impl FaultPlanFile {
     /// The plan of a seed. This runs the seed, because the faults of the nemesis are known only then.
-    pub fn from_seed(options: SimOptions) -> PlanFile {
+    pub fn from_seed(options: SimOptions) -> FaultPlanFile {
         let run = SimRun::new(options, None);
         let brokers = i32::try_from(run.world.nodes.len()).expect("a few brokers");
-        PlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.finish().plan }
+        FaultPlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.into_report().plan }
     }
 
     /// The run that it describes, at its beginning.
@@ -51,7 +51,7 @@ impl PlanFile {
     /// # Panics
     /// If it is not given.
     pub fn brokers(&self) -> i32 {
-        self.options.brokers.expect("a plan says how many brokers there are")
+        self.options.brokers.expect("a plan has a number of brokers")
     }
 
     /// As text.
@@ -73,7 +73,7 @@ impl PlanFile {
             writeln!(text, "{line}").expect("a string takes everything");
         }
         for (at, fault) in &self.plan.faults {
-            writeln!(text, "{at} {}", line_of(*fault, self.brokers())).expect("a string takes everything");
+            writeln!(text, "{at} {}", format_fault(*fault, self.brokers())).expect("a string takes everything");
         }
         text
     }
@@ -82,7 +82,7 @@ impl PlanFile {
     ///
     /// # Errors
     /// The line that cannot be read, and why.
-    pub fn parse(text: &str) -> Result<PlanFile, String> {
+    pub fn parse(text: &str) -> Result<FaultPlanFile, String> {
         let (mut options, mut plan, mut has_seed) = (SimOptions::for_seed(0), FaultPlan::default(), false);
         let mut commands = Vec::new();
         for (number, line) in (1..).zip(text.lines()) {
@@ -108,16 +108,16 @@ impl PlanFile {
             return Err(format!("there is no broker {id}"));
         }
         for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
-            let nearest = line_of(*fault, brokers);
+            let nearest = format_fault(*fault, brokers);
             if line != nearest {
                 return Err(format!("line {number}: `{line}` cannot be planned; `{nearest}` can"));
             }
         }
-        if has_seed { Ok(PlanFile { options, plan }) } else { Err("the seed is missing: `seed 7`".to_owned()) }
+        if has_seed { Ok(FaultPlanFile { options, plan }) } else { Err("the seed is missing: `seed 7`".to_owned()) }
     }
 
     /// The plan as a lesson, which repeats the run with its clients and faults, and checks every rule.
-    pub fn to_lesson(&self, report: &RunReport) -> String {
+    pub fn to_lesson(&self, report: &SimRunReport) -> String {
         let seed = self.options.seed;
         let rule = report.failure.as_ref().map(|failure| failure.violation.rule);
         let (title, teaches, description) = match rule {
@@ -136,14 +136,14 @@ impl PlanFile {
         let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n");
         let mut first = "focus cluster\n";
         let mut add_step = |description: &str, milliseconds: u64| {
-            let (first, time) = (std::mem::take(&mut first), duration_argument(Duration::from_millis(milliseconds)));
+            let (first, time) = (std::mem::take(&mut first), format_duration_arg(Duration::from_millis(milliseconds)));
             write!(text, "\n{description}\n\n```kafkarium\n{first}run {time}\n```\n")
                 .expect("a string takes everything");
         };
         if let Some(rule) = rule {
-            let before_ms = report.virtual_ms.saturating_sub(JUST_BEFORE_MS).max(1);
+            let before_ms = report.virtual_ms.saturating_sub(PAUSE_BEFORE_MS).max(1);
             add_step("Up to here every rule holds:", before_ms);
-            add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * JUST_BEFORE_MS);
+            add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * PAUSE_BEFORE_MS);
         }
         add_step("To the end of the run, when everything is healed and the cluster is whole:", self.options.end_ms());
         text
@@ -158,8 +158,8 @@ fn parse_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(),
     };
     match (name, value) {
         ("seed", _) => options.seed = value.parse().map_err(|_| format!("`{value}` is no seed"))?,
-        ("brokers", _) => options.brokers = i32::try_from(number(BROKERS)?).ok(),
-        ("seconds", _) => options.seconds = Some(number(SECONDS)?),
+        ("brokers", _) => options.brokers = i32::try_from(number(BROKER_COUNTS)?).ok(),
+        ("seconds", _) => options.seconds = Some(number(FAULT_SECONDS)?),
         ("transfers", "") => options.has_transfers = true,
         ("shares", "") => options.has_shares = true,
         ("jbod", "") => options.has_log_dirs = true,
@@ -179,7 +179,7 @@ fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFau
         return Ok((at, line.to_owned(), fault));
     }
     let command = parse_line(line).map_err(|error| error.to_string())?;
-    let fault = to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
+    let fault = command_to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
     Ok((at, command.to_string(), fault))
 }
 
@@ -220,14 +220,14 @@ fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
         _ => None,
     };
     let is_clients = ends.is_some_and(|(from, to)| from == CLIENTS || to == CLIENTS);
-    let plain = |fault: LinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
+    let plain = |fault: SimLinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
     match command {
         LinkCommand::Heal { .. } => Some(match ends {
-            Some((from, to)) if is_clients => SimFault::Link(from, to, LinkFault::Heal),
+            Some((from, to)) if is_clients => SimFault::Link(from, to, SimLinkFault::Heal),
             Some((from, to)) => SimFault::HealOneWay(from, to),
             None => SimFault::HealLinks,
         }),
-        LinkCommand::Cut { .. } if is_clients => plain(LinkFault::Stop),
+        LinkCommand::Cut { .. } if is_clients => plain(SimLinkFault::Stop),
         LinkCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
             ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
             ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
@@ -237,28 +237,28 @@ fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
         LinkCommand::Delay { by, jitter: Some(jitter), .. } => {
             let us = u64::try_from(jitter.as_micros()).ok()?;
             let slow = |(from, to)| SimFault::Slow(from, to, us);
-            if by.is_zero() { ends.map(slow) } else { plain(LinkFault::Late(us)) }
+            if by.is_zero() { ends.map(slow) } else { plain(SimLinkFault::Late(us)) }
         }
-        LinkCommand::Lose { share, .. } => plain(LinkFault::Lose(share.per_million)),
-        LinkCommand::Reorder { share, .. } => plain(LinkFault::Reorder(share.per_million)),
-        LinkCommand::Hold { .. } => plain(LinkFault::Hold),
+        LinkCommand::Lose { share, .. } => plain(SimLinkFault::Lose(share.per_million)),
+        LinkCommand::Reorder { share, .. } => plain(SimLinkFault::Reorder(share.per_million)),
+        LinkCommand::Hold { .. } => plain(SimLinkFault::Hold),
         LinkCommand::Release { .. } => None,
-        LinkCommand::Throttle { rate, .. } => plain(LinkFault::Narrow(rate.0.0)),
+        LinkCommand::Throttle { rate, .. } => plain(SimLinkFault::Narrow(rate.0.0)),
         LinkCommand::Delay { jitter: None, .. } => None,
     }
 }
 
 /// The fault that a command injects, if it can be planned.
-fn to_fault(command: &Command) -> Option<SimFault> {
+fn command_to_fault(command: &Command) -> Option<SimFault> {
     match command {
         Command::Kill { who: BrokerSelector::Ids(ids) } if ids.len() > 1 => Some(SimFault::KillAll),
-        Command::Kill { who } => single_broker(who).map(SimFault::Kill),
-        Command::Powerloss { who } => single_broker(who).map(SimFault::PowerLoss),
-        Command::Wipe { who } => single_broker(who).map(SimFault::Wipe),
-        Command::Stop { who } => single_broker(who).map(SimFault::Stop),
-        Command::Suspend { who } => single_broker(who).map(SimFault::Suspend),
-        Command::Resume { who } => single_broker(who).map(SimFault::Resume),
-        Command::Start { who } => single_broker(who).map(SimFault::Start),
+        Command::Kill { who: selector } => single_broker(selector).map(SimFault::Kill),
+        Command::Powerloss { who: selector } => single_broker(selector).map(SimFault::PowerLoss),
+        Command::Wipe { who: selector } => single_broker(selector).map(SimFault::Wipe),
+        Command::Stop { who: selector } => single_broker(selector).map(SimFault::Stop),
+        Command::Suspend { who: selector } => single_broker(selector).map(SimFault::Suspend),
+        Command::Resume { who: selector } => single_broker(selector).map(SimFault::Resume),
+        Command::Start { who: selector } => single_broker(selector).map(SimFault::Start),
         Command::Disk(disk) => disk_command_to_fault(disk),
         Command::Link(link) => link_command_to_fault(link),
         Command::Clock(ClockCommand::Skew(skew)) => {
@@ -267,7 +267,7 @@ fn to_fault(command: &Command) -> Option<SimFault> {
         Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 }) => Some(SimFault::DropNext {
             broker: *broker,
             api: traffic.api.0,
-            of_responses: traffic.direction == MessageDirection::Response,
+            of_responses: traffic.direction == RequestOrResponse::Response,
         }),
         _ => None,
     }
@@ -281,21 +281,21 @@ fn single_broker(selector: &BrokerSelector) -> Option<BrokerId> {
 }
 
 fn disk_command_to_fault(command: &DiskCommand) -> Option<SimFault> {
-    let (who, fault) = match command {
-        DiskCommand::Slow { who, by } => (who, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
-        DiskCommand::Full { who } => (who, SimDiskFault::Full),
-        DiskCommand::Fail { who } => (who, SimDiskFault::Fail),
-        DiskCommand::Corrupt { who, partition: None, offset: None } => (who, SimDiskFault::DamageTail),
+    let (selector, fault) = match command {
+        DiskCommand::Slow { who: selector, by } => (selector, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
+        DiskCommand::Full { who: selector } => (selector, SimDiskFault::Full),
+        DiskCommand::Fail { who: selector } => (selector, SimDiskFault::Fail),
+        DiskCommand::Corrupt { who: selector, partition: None, offset: None } => (selector, SimDiskFault::DamageTail),
         DiskCommand::Corrupt { .. } => return None,
-        DiskCommand::Heal { who } => (who, SimDiskFault::Heal),
+        DiskCommand::Heal { who: selector } => (selector, SimDiskFault::Heal),
     };
-    Some(SimFault::Disk(single_broker(who)?, fault))
+    Some(SimFault::Disk(single_broker(selector)?, fault))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::world::disk::DamageKind;
+    use crate::sim::world::disk::DiskDamageKind;
     use kafka_protocol::messages::ApiKey;
 
     #[test]
@@ -315,14 +315,14 @@ mod tests {
             SimFault::Slow(b, a, 59_999),
             SimFault::HealOneWay(a, b),
             SimFault::HealLinks,
-            SimFault::Link(a, b, LinkFault::Late(1_234_567)),
-            SimFault::Link(CLIENTS, b, LinkFault::Late(77)),
-            SimFault::Link(a, b, LinkFault::Lose(123_457)),
-            SimFault::Link(a, b, LinkFault::Reorder(31_415)),
-            SimFault::Link(b, a, LinkFault::Hold),
-            SimFault::Link(b, CLIENTS, LinkFault::Narrow(12_345)),
-            SimFault::Link(b, CLIENTS, LinkFault::Stop),
-            SimFault::Link(b, CLIENTS, LinkFault::Heal),
+            SimFault::Link(a, b, SimLinkFault::Late(1_234_567)),
+            SimFault::Link(CLIENTS, b, SimLinkFault::Late(77)),
+            SimFault::Link(a, b, SimLinkFault::Lose(123_457)),
+            SimFault::Link(a, b, SimLinkFault::Reorder(31_415)),
+            SimFault::Link(b, a, SimLinkFault::Hold),
+            SimFault::Link(b, CLIENTS, SimLinkFault::Narrow(12_345)),
+            SimFault::Link(b, CLIENTS, SimLinkFault::Stop),
+            SimFault::Link(b, CLIENTS, SimLinkFault::Heal),
             SimFault::DropNext { broker: b, api: ApiKey::Produce, of_responses: true },
             SimFault::DropNext { broker: a, api: ApiKey::EndTxn, of_responses: false },
             SimFault::Skew(a, -119_999),
@@ -333,18 +333,18 @@ mod tests {
             SimFault::Disk(a, SimDiskFault::Fail),
             SimFault::Disk(b, SimDiskFault::DamageTail),
             SimFault::Disk(a, SimDiskFault::Heal),
-            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Record, 0)),
-            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Stretch, u32::MAX)),
-            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Quorum, 2)),
-            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Batch, 7)),
-            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Everything, 8)),
+            SimFault::Disk(a, SimDiskFault::Damage(DiskDamageKind::Record, 0)),
+            SimFault::Disk(b, SimDiskFault::Damage(DiskDamageKind::Stretch, u32::MAX)),
+            SimFault::Disk(b, SimDiskFault::Damage(DiskDamageKind::Quorum, 2)),
+            SimFault::Disk(a, SimDiskFault::Damage(DiskDamageKind::Batch, 7)),
+            SimFault::Disk(b, SimDiskFault::Damage(DiskDamageKind::Everything, 8)),
         ];
         let faults = (1..).zip(faults).map(|(n, fault)| (Instant::from_millis(n * 1_337), fault)).collect();
-        let usual = PlanFile {
+        let usual = FaultPlanFile {
             options: SimOptions { brokers: Some(3), ..SimOptions::for_seed(77) },
             plan: FaultPlan { faults },
         };
-        assert_eq!(PlanFile::parse(&usual.to_text()), Ok(usual.clone()));
+        assert_eq!(FaultPlanFile::parse(&usual.to_text()), Ok(usual.clone()));
         let mutant = Some(Mutant::NoPreVote);
         let options = SimOptions {
             seconds: Some(60),
@@ -355,13 +355,13 @@ mod tests {
             may_lose_records: true,
             ..usual.options
         };
-        let file = PlanFile { options, ..usual };
-        assert_eq!(PlanFile::parse(&file.to_text()), Ok(file));
+        let file = FaultPlanFile { options, ..usual };
+        assert_eq!(FaultPlanFile::parse(&file.to_text()), Ok(file));
     }
 
     #[test]
     fn a_line_that_makes_no_sense_is_named() {
-        let wrong = |line: &str| PlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
+        let wrong = |line: &str| FaultPlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
         assert!(wrong("1.000000 explode 2").starts_with("line 3:"));
         assert!(wrong("1.0 kill 2").starts_with("line 3:"));
         assert!(wrong("1.000000 topic list").starts_with("line 3:"));

@@ -2,8 +2,8 @@
 //!
 //! It has no group and no position, and sends the same requests as any client.
 
-use crate::sim::check::{CommitHistory, Violation, consistent_read};
-use crate::sim::world::{PowerState, World};
+use crate::sim::check::{CommittedLog, RuleViolation, consistent_read};
+use crate::sim::world::{SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -19,32 +19,32 @@ const REQUEST_TIMEOUT_MS: u64 = 5_000;
 
 /// Fetches the ends of logs from random replicas, and checks that only committed records are returned.
 #[derive(Debug, Clone)]
-pub struct FetchProbe {
+pub struct ReadConsistencyProbe {
     rng: Prng,
     next_at: Instant,
-    every_ms: u64,
-    in_flight: Vec<InFlightFetch>,
+    interval_ms: u64,
+    in_flight: Vec<ProbeFetch>,
 }
 
 #[derive(Debug, Clone)]
-struct InFlightFetch {
+struct ProbeFetch {
     id: u64,
     at: Instant,
     broker: BrokerId,
     partition: PartitionId,
 }
 
-impl FetchProbe {
-    /// A reader that fetches about so often.
-    pub fn new(rng: Prng, every_ms: u64) -> FetchProbe {
-        FetchProbe { rng, next_at: Instant::ZERO, every_ms, in_flight: Vec::new() }
+impl ReadConsistencyProbe {
+    /// Creates a probe that fetches about once per interval.
+    pub fn new(rng: Prng, interval_ms: u64) -> ReadConsistencyProbe {
+        ReadConsistencyProbe { rng, next_at: Instant::ZERO, interval_ms, in_flight: Vec::new() }
     }
 
     /// Fetches if it is time, and checks the responses.
     ///
     /// # Errors
     /// If a broker returned an uncommitted batch.
-    pub fn poll(&mut self, world: &mut World, history: &CommitHistory) -> Result<(), Violation> {
+    pub fn poll(&mut self, world: &mut World, history: &CommittedLog) -> Result<(), RuleViolation> {
         let mut waiting = Vec::new();
         for fetch in std::mem::take(&mut self.in_flight) {
             match world.take_admin_response(fetch.id) {
@@ -59,22 +59,22 @@ impl FetchProbe {
         }
         self.in_flight = waiting;
         if world.now >= self.next_at {
-            self.next_at = world.now.plus_millis(self.rng.range(1, self.every_ms * 2));
+            self.next_at = world.now.plus_millis(self.rng.range(1, self.interval_ms * 2));
             self.send_fetch(world, history);
         }
         Ok(())
     }
 
-    fn send_fetch(&mut self, world: &mut World, history: &CommitHistory) {
+    fn send_fetch(&mut self, world: &mut World, history: &CommittedLog) {
         let known: Vec<PartitionId> = history.partitions().map(|(id, _)| *id).collect();
-        let Some(partition) = self.rng.pick(&known).copied() else { return };
+        let Some(partition) = self.rng.choose(&known).copied() else { return };
         let holders: Vec<BrokerId> = world
             .nodes
             .iter()
-            .filter(|(_, node)| node.power == PowerState::On && node.disk.log_of(partition).is_some())
+            .filter(|(_, node)| node.power == SimProcessState::On && node.disk.log_of(partition).is_some())
             .map(|(id, _)| *id)
             .collect();
-        let Some(broker) = self.rng.pick(&holders).copied() else { return };
+        let Some(broker) = self.rng.choose(&holders).copied() else { return };
         let log = world.nodes[&broker].disk.log_of(partition).expect("a holder has a log");
         let back = i64::try_from(self.rng.range(0, LOOKBACK_RECORDS)).expect("a few records");
         let offset = (log.end_offset - back).max(log.start_offset);
@@ -95,12 +95,12 @@ impl FetchProbe {
             .with_session_epoch(-1)
             .with_topics(vec![topic]);
         let id = world.send_admin_request(broker, Request::Fetch(request));
-        self.in_flight.push(InFlightFetch { id, at: world.now, broker, partition });
+        self.in_flight.push(ProbeFetch { id, at: world.now, broker, partition });
     }
 }
 
 /// Whether a broker still has the topic of a request.
-fn has_partition(world: &World, fetch: &InFlightFetch) -> bool {
+fn has_partition(world: &World, fetch: &ProbeFetch) -> bool {
     let broker = world.nodes.get(&fetch.broker).and_then(|node| node.broker.as_ref());
     broker.is_some_and(|broker| broker.image().partition(fetch.partition).is_some())
 }

@@ -6,7 +6,7 @@ use crate::sim::run::{SimOptions, SimRun};
 
 /// The rule that a plan breaks, if any.
 pub fn broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'static str> {
-    SimRun::new(options, Some(plan.clone())).finish().failure.map(|failure| failure.violation.rule)
+    SimRun::new(options, Some(plan.clone())).into_report().failure.map(|failure| failure.violation.rule)
 }
 
 /// Removes faults that are not needed to fail, in so many tries at most. Returns the plan and the number of tries.

@@ -11,18 +11,18 @@
 //!
 //! Not here: the speed. The caller decides how much virtual time passes.
 
-use crate::sim::check::Violation;
+use crate::sim::check::RuleViolation;
 use crate::sim::run::observer_feed::SimObserver;
-use crate::sim::run::{self, RunPhase, SimRun, execute};
-use crate::sim::world::{StepOutcome, World};
+use crate::sim::run::{self, SimPhase, SimRun, execute};
+use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
-use kafkarium_engine::panics::caught;
+use kafkarium_engine::panics::catch_expected;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, ReportScope};
 use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
-use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{BrokerState, ClockMode, ViewRequest, WireMessage, WireRequest};
+use kafkarium_observer::view::{BrokerState, ClockMode, MessageRow, MessagesViewRequest, ViewRequest};
 use kafkarium_protocol::ids::BrokerId;
 use std::any::Any;
 use std::fmt;
@@ -35,7 +35,7 @@ const CHECKPOINTS_MAX: usize = 64;
 
 /// A state to return to.
 #[derive(Debug, Clone)]
-struct Checkpoint {
+struct SimCheckpoint {
     steps: u64,
     next_command: usize,
     run: SimRun,
@@ -49,8 +49,8 @@ pub struct TimedViolation {
     /// The step after which it was found.
     pub step: u64,
     pub at: Instant,
-    /// Which, and how.
-    pub violation: Violation,
+    /// The violated invariant.
+    pub violation: RuleViolation,
 }
 
 impl fmt::Display for TimedViolation {
@@ -62,7 +62,7 @@ impl fmt::Display for TimedViolation {
 
 /// A command that was given.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandEntry {
+pub struct ExecutedCommand {
     /// The step at which it was given.
     pub step: u64,
     pub at: Instant,
@@ -75,32 +75,32 @@ pub struct CommandEntry {
 
 /// A simulation with its checkpoints and commands, which can be stepped, rewound and branched.
 #[derive(Debug, Clone)]
-pub struct Timeline {
+pub struct SimTimeline {
     run: SimRun,
     steps: u64,
-    commands: Vec<CommandEntry>,
+    commands: Vec<ExecutedCommand>,
     next_command: usize,
-    checkpoints: Vec<Checkpoint>,
+    checkpoints: Vec<SimCheckpoint>,
     is_in_command: bool,
     branch: u32,
-    furthest: Instant,
+    latest_time: Instant,
     /// The number of steps by then.
-    furthest_step: u64,
+    latest_step: u64,
     violation: Option<TimedViolation>,
     /// The step before an assertion of the engine fails, and the violation.
-    failed_assertion: Option<(u64, Violation)>,
+    failed_assertion: Option<(u64, RuleViolation)>,
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
     /// Commands that undo the last interventions, the newest last.
     undo: Vec<Command>,
 }
 
-impl Timeline {
+impl SimTimeline {
     /// A timeline at its beginning.
-    pub fn new(run: SimRun) -> Timeline {
-        Timeline {
-            furthest: run.world.now,
-            furthest_step: 0,
+    pub fn new(run: SimRun) -> SimTimeline {
+        SimTimeline {
+            latest_time: run.world.now,
+            latest_step: 0,
             run,
             steps: 0,
             commands: Vec::new(),
@@ -116,23 +116,28 @@ impl Timeline {
     }
 
     /// A timeline at its beginning, with an observer.
-    pub fn with_observer(mut run: SimRun) -> Timeline {
+    pub fn with_observer(mut run: SimRun) -> SimTimeline {
         let observer = Some(Box::new(SimObserver::new(&mut run.world)));
-        Timeline { observer, ..Timeline::new(run) }
+        SimTimeline { observer, ..SimTimeline::new(run) }
     }
 
     /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the
     /// next `max_steps` steps.
-    pub fn predict_messages(&self, request: &WireRequest, messages: usize, max_steps: usize) -> Vec<WireMessage> {
+    pub fn predict_messages(
+        &self,
+        request: &MessagesViewRequest,
+        messages: usize,
+        max_steps: usize,
+    ) -> Vec<MessageRow> {
         let mut run = self.run.clone();
-        let Some(first) = run.world.wire.as_ref().map(MessageRing::next_id) else { return Vec::new() };
+        let Some(first) = run.world.wire.as_ref().map(MessageCaptureRing::next_id) else { return Vec::new() };
         let new_messages = |run: &SimRun| {
             let shown = run.world.wire.as_ref().map(|ring| ring.view(request, true).messages).unwrap_or_default();
             shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
         };
         for step in 1..=max_steps {
             // What fails an assertion is never sent.
-            if !matches!(caught(|| run.step()), Ok(Ok(Some(_)))) {
+            if !matches!(catch_expected(|| run.step()), Ok(Ok(Some(_)))) {
                 break;
             }
             let shown = if step % 32 == 0 { new_messages(&run) } else { Vec::new() };
@@ -148,21 +153,21 @@ impl Timeline {
     /// # Panics
     /// Without an observer.
     pub fn refreshed_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
-        let watch = self.observer.as_mut().expect("somebody looks at it");
+        let feed = self.observer.as_mut().expect("the timeline has an observer");
         // A restored checkpoint has its own selection.
-        watch.observer.select_partition(request.partition_detail.as_ref());
-        watch.refresh(&self.run.world, clock);
-        &mut watch.observer
+        feed.observer.select_partition(request.partition_detail.as_ref());
+        feed.refresh(&self.run.world, clock);
+        &mut feed.observer
     }
 
-    /// What there is at this moment. This does not affect views.
+    /// The current state of the cluster. This does not affect views.
     ///
     /// # Panics
     /// Without an observer.
     pub fn report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
-        let mut watch = self.observer.clone().expect("somebody looks at it");
-        watch.refresh(&self.run.world, clock);
-        watch.observer.report(scope)
+        let mut feed = self.observer.clone().expect("the timeline has an observer");
+        feed.refresh(&self.run.world, clock);
+        feed.observer.report(scope)
     }
 
     /// The observer with its last view.
@@ -170,7 +175,7 @@ impl Timeline {
     /// # Panics
     /// Without an observer.
     pub fn observer(&self) -> &Observer {
-        &self.observer.as_ref().expect("somebody looks at it").observer
+        &self.observer.as_ref().expect("the timeline has an observer").observer
     }
 
     /// How a broker has ended, if there is an observer.
@@ -189,13 +194,13 @@ impl Timeline {
     }
 
     /// The run's phase. Just before an assertion that fails it is over.
-    pub fn phase(&self) -> RunPhase {
-        if self.is_at_failed_assertion() { RunPhase::Done } else { self.run.phase() }
+    pub fn phase(&self) -> SimPhase {
+        if self.is_at_failed_assertion() { SimPhase::Done } else { self.run.phase() }
     }
 
     /// Whether it is the run of a seed, with clients and faults of its own.
     pub fn has_plan(&self) -> bool {
-        self.run.phase() != RunPhase::Interactive
+        self.run.phase() != SimPhase::Interactive
     }
 
     fn is_at_failed_assertion(&self) -> bool {
@@ -213,28 +218,28 @@ impl Timeline {
     }
 
     /// The latest moment of this branch.
-    pub fn furthest(&self) -> Instant {
-        self.furthest
+    pub fn latest_time(&self) -> Instant {
+        self.latest_time
     }
 
-    fn update_furthest(&mut self) {
-        self.furthest = self.furthest.max(self.now());
-        self.furthest_step = self.furthest_step.max(self.steps);
+    fn update_latest(&mut self) {
+        self.latest_time = self.latest_time.max(self.now());
+        self.latest_step = self.latest_step.max(self.steps);
     }
 
     /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
     pub fn go_to_end(&mut self) {
-        let (end, step) = (self.furthest, self.furthest_step);
+        let (end, step) = (self.latest_time, self.latest_step);
         self.advance_to_step(step);
         while self.replay_commands(Some(end)).is_some() {}
-        if self.phase() == RunPhase::Interactive {
+        if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
         }
     }
 
     /// Whether the present is before the latest moment of this branch.
     pub fn is_in_the_past(&self) -> bool {
-        self.now() < self.furthest
+        self.now() < self.latest_time
     }
 
     /// The first rule that was broken on this branch.
@@ -243,46 +248,50 @@ impl Timeline {
     }
 
     /// The commands of this branch that changed something or may have.
-    pub fn commands(&self) -> &[CommandEntry] {
+    pub fn commands(&self) -> &[ExecutedCommand] {
         &self.commands
     }
 
-    /// The commands up to now, for a demo.
+    /// The commands up to now, for a lesson.
     pub fn command_history(&self, seed: u64) -> CommandHistory {
         let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
-        let deeds = self.commands.iter().take(self.next_command).filter_map(|entry| {
+        let entries = self.commands.iter().take(self.next_command).filter_map(|entry| {
             let (until, _) = entry.outcome.filter(|(_, is_done)| *is_done)?;
             Some(HistoryEntry { started_at: so_far(entry.at), ended_at: so_far(until), command: entry.command.clone() })
         });
         // Nothing happens before the first checkpoint.
-        let first = self.checkpoints.first().map_or(self.world(), |point| &point.run.world);
+        let first = self.checkpoints.first().map_or(self.world(), |checkpoint| &checkpoint.run.world);
         CommandHistory {
             brokers: u8::try_from(first.nodes.len()).unwrap_or(u8::MAX),
             seed: Some(seed),
-            entries: deeds.collect(),
+            entries: entries.collect(),
             topics: self.observer().topic_create_commands(),
             now: so_far(self.now()),
         }
     }
 
     /// Processes the next event, with the commands given at this point; `None` at the end.
-    pub fn step(&mut self) -> Option<StepOutcome> {
+    pub fn step(&mut self) -> Option<SimStepOutcome> {
         self.replay_commands(None);
         self.advance()
     }
 
     /// Steps until `should_stop` returns true, or until a moment. Returns whether it did.
-    pub fn run_until(&mut self, end: Instant, mut should_stop: impl FnMut(&World, &StepOutcome) -> bool) -> bool {
+    pub fn run_until(&mut self, end: Instant, mut should_stop: impl FnMut(&World, &SimStepOutcome) -> bool) -> bool {
         self.run_while(end, |timeline, outcome| !should_stop(&timeline.run.world, outcome))
     }
 
     /// Steps while `should_continue` returns true, up to a moment. Returns whether it stopped before.
-    fn run_while(&mut self, end: Instant, mut should_continue: impl FnMut(&Timeline, &StepOutcome) -> bool) -> bool {
+    fn run_while(
+        &mut self,
+        end: Instant,
+        mut should_continue: impl FnMut(&SimTimeline, &SimStepOutcome) -> bool,
+    ) -> bool {
         loop {
             if self.replay_commands(Some(end)).is_some() {
                 continue;
             }
-            if self.next_at().is_none_or(|at| at > end) {
+            if self.next_event_at().is_none_or(|at| at > end) {
                 return false;
             }
             let Some(outcome) = self.step() else { return false };
@@ -293,7 +302,7 @@ impl Timeline {
     }
 
     /// Advances time to a moment, but not beyond the first broken rule.
-    pub fn run_to_or_violation(&mut self, end: Instant) {
+    pub fn run_until_violation(&mut self, end: Instant) {
         let was_broken = self.violation.is_some();
         if !self.run_while(end, |timeline, _| timeline.violation.is_some() == was_broken) {
             self.run_to(end);
@@ -303,15 +312,15 @@ impl Timeline {
     /// Advances time to a moment, with all events that are due by then.
     pub fn run_to(&mut self, end: Instant) {
         self.run_until(end, |_, _| false);
-        if self.phase() == RunPhase::Interactive {
+        if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
-            self.update_furthest();
+            self.update_latest();
         }
     }
 
     /// When the next event happens.
-    pub fn next_at(&self) -> Option<Instant> {
-        (self.phase() != RunPhase::Done).then(|| self.run.world.next_event_at())?
+    pub fn next_event_at(&self) -> Option<Instant> {
+        (self.phase() != SimPhase::Done).then(|| self.run.world.next_event_at())?
     }
 
     /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
@@ -320,10 +329,10 @@ impl Timeline {
         if at >= self.now() {
             return self.run_to(at);
         }
-        let reached = self.checkpoints.partition_point(|point| point.run.world.now <= at);
+        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.run.world.now <= at);
         // The first checkpoint is the beginning: nothing is before it.
-        let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore(point);
+        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
+        self.restore(checkpoint);
         let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
         self.run_to(later.first().map_or(at, |entry| entry.at));
         self.commands.extend(later);
@@ -334,17 +343,17 @@ impl Timeline {
         if step >= self.steps {
             return self.advance_to_step(step);
         }
-        let reached = self.checkpoints.partition_point(|point| point.steps <= step);
-        let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
-        self.restore(point);
+        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= step);
+        let Some(checkpoint) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
+        self.restore(checkpoint);
         let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
         self.advance_to_step(later.first().map_or(step, |entry| entry.step));
         self.commands.extend(later);
     }
 
     /// Removes and returns the first command that fits and all later ones.
-    fn split_off_commands(&mut self, fits: impl Fn(&CommandEntry) -> bool) -> Vec<CommandEntry> {
-        let index = self.commands.iter().position(fits).unwrap_or(self.commands.len());
+    fn split_off_commands(&mut self, matches: impl Fn(&ExecutedCommand) -> bool) -> Vec<ExecutedCommand> {
+        let index = self.commands.iter().position(matches).unwrap_or(self.commands.len());
         self.commands.split_off(index)
     }
 
@@ -353,13 +362,14 @@ impl Timeline {
         while self.steps < step && (self.replay_commands(None).is_some() || self.advance().is_some()) {}
     }
 
-    /// Answers a question in a copy of the run, so that neither time nor history changes here. The copy has the
-    /// observer, which knows how a broker has ended.
+    /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has the observer, which
+    /// knows how a broker has ended.
     pub fn query(&self, query: Command) -> Reply {
-        Timeline { observer: self.observer.clone(), ..Timeline::new(self.run.clone().without_plan()) }.execute(query)
+        SimTimeline { observer: self.observer.clone(), ..SimTimeline::new(self.run.clone().without_plan()) }
+            .execute(query)
     }
 
-    /// Executes a command now. In the past it starts a new branch and discards what came after. A question changes
+    /// Executes a command now. In the past it starts a new branch and discards what came after. A query changes
     /// nothing, and is not part of the history.
     pub fn execute(&mut self, command: Command) -> Reply {
         let is_read_only = matches!(command, Command::Status | Command::Pipelines { .. } | Command::Expect { .. });
@@ -374,7 +384,7 @@ impl Timeline {
             };
         self.checkpoint_if_due();
         self.fork();
-        self.commands.push(CommandEntry {
+        self.commands.push(ExecutedCommand {
             step: self.steps,
             at: self.now(),
             command,
@@ -387,33 +397,34 @@ impl Timeline {
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
     pub fn fork(&mut self) -> bool {
         let has_failed_assertion = self.failed_assertion.take().is_some();
-        let forgets = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
+        let discards = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
         self.commands.truncate(self.next_command);
         // Time also passes between two steps, and commands are given there.
         let (steps, next_command, now) = (self.steps, self.next_command, self.now());
-        self.checkpoints
-            .retain(|point| point.steps <= steps && point.next_command <= next_command && point.run.world.now <= now);
-        if forgets {
+        self.checkpoints.retain(|checkpoint| {
+            checkpoint.steps <= steps && checkpoint.next_command <= next_command && checkpoint.run.world.now <= now
+        });
+        if discards {
             self.branch += 1;
-            (self.furthest, self.furthest_step) = (now, steps);
+            (self.latest_time, self.latest_step) = (now, steps);
             self.violation.take_if(|broken| broken.step > steps);
         }
-        forgets
+        discards
     }
 
     /// Processes the next event, also for commands that wait.
-    pub(in crate::sim) fn advance(&mut self) -> Option<StepOutcome> {
+    pub(in crate::sim) fn advance(&mut self) -> Option<SimStepOutcome> {
         if let Some((_, violation)) = self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion()) {
             self.record_violation(self.steps + 1, violation);
             return None;
         }
         self.checkpoint_if_due();
-        let outcome = match caught(|| self.run.step()) {
+        let outcome = match catch_expected(|| self.run.step()) {
             Ok(outcome) => outcome,
             Err(panic) => {
                 self.failed_assertion = Some((self.steps, run::panic_violation(&*panic)));
                 // Repeats the steps up to here, and notes the assertion.
-                self.restore_last();
+                self.restore_last_checkpoint();
                 while self.step().is_some() {}
                 return None;
             }
@@ -421,33 +432,34 @@ impl Timeline {
         if !matches!(outcome, Ok(None)) {
             self.steps += 1;
         }
-        self.update_furthest();
+        self.update_latest();
         let outcome = outcome.unwrap_or_else(|violation| {
             self.record_violation(self.steps, violation);
-            Some(StepOutcome::default())
+            Some(SimStepOutcome::default())
         });
         self.update_observer();
         outcome
     }
 
     fn update_observer(&mut self) {
-        if let Some(watch) = &mut self.observer {
-            watch.update(&mut self.run.world);
+        if let Some(feed) = &mut self.observer {
+            feed.update(&mut self.run.world);
         }
     }
 
     /// Restores the last checkpoint: a panic leaves an invalid state.
-    fn restore_last(&mut self) {
-        let reached = self.checkpoints.partition_point(|point| point.steps <= self.steps);
-        let point = self.checkpoints[..reached].last().expect("a checkpoint is kept before anything happens").clone();
-        self.restore(point);
+    fn restore_last_checkpoint(&mut self) {
+        let reached = self.checkpoints.partition_point(|checkpoint| checkpoint.steps <= self.steps);
+        let checkpoint =
+            self.checkpoints[..reached].last().expect("a checkpoint is kept before anything happens").clone();
+        self.restore(checkpoint);
     }
 
     /// Removes a command that has failed an assertion of the engine, and restores the state before it.
     fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
-        let CommandEntry { step, at, .. } = self.commands[entry];
+        let ExecutedCommand { step, at, .. } = self.commands[entry];
         self.commands.truncate(entry);
-        self.restore_last();
+        self.restore_last_checkpoint();
         self.is_in_command = false;
         self.advance_to_step(step);
         self.replay_commands(None);
@@ -458,14 +470,14 @@ impl Timeline {
         Reply::failed(reason)
     }
 
-    fn restore(&mut self, point: Checkpoint) {
-        Checkpoint {
+    fn restore(&mut self, checkpoint: SimCheckpoint) {
+        SimCheckpoint {
             steps: self.steps,
             next_command: self.next_command,
             run: self.run,
             observer: self.observer,
             undo: self.undo,
-        } = point;
+        } = checkpoint;
     }
 
     /// The commands that undo earlier ones, the newest last.
@@ -481,7 +493,7 @@ impl Timeline {
     /// Executes the commands that were given at this point, up to a moment.
     fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
         let mut reply = None;
-        while let Some(CommandEntry { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
+        while let Some(ExecutedCommand { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
@@ -493,22 +505,22 @@ impl Timeline {
             self.is_in_command = true;
             self.run.checkers.is_interactive = true;
             let entry = self.next_command - 1;
-            let pinned = execute::pin_brokers(self, &command);
+            let pinned = execute::resolve_command_brokers(self, &command);
             let (command, done) = match pinned {
-                Ok(pinned) => match caught(|| execute::execute(self, &pinned)) {
+                Ok(pinned) => match catch_expected(|| execute::execute(self, &pinned)) {
                     Ok(done) => (pinned, done),
                     Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
                 },
                 Err(reason) => (command, Reply::failed(reason)),
             };
-            let outcome = Some((self.now(), done.is_done()));
+            let outcome = Some((self.now(), done.is_success()));
             if let Some(entry) = self.commands.get_mut(entry) {
                 (entry.outcome, entry.command, entry.end_step) = (outcome, command.clone(), self.steps);
             }
             reply = Some(done);
             self.is_in_command = false;
             let undo = command.undo().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
-            if reply.as_ref().is_some_and(Reply::is_done) {
+            if reply.as_ref().is_some_and(Reply::is_success) {
                 self.undo.retain(|undo| !command.completes_undo(undo));
                 self.undo.extend(undo);
             }
@@ -517,9 +529,9 @@ impl Timeline {
         reply
     }
 
-    fn record_violation(&mut self, step: u64, violation: Violation) {
-        if let Some(watch) = &mut self.observer {
-            watch.on_violation(&violation);
+    fn record_violation(&mut self, step: u64, violation: RuleViolation) {
+        if let Some(feed) = &mut self.observer {
+            feed.on_violation(&violation);
         }
         let broken = TimedViolation { step, at: self.now(), violation };
         self.violation.get_or_insert(broken);
@@ -527,11 +539,11 @@ impl Timeline {
 
     /// Adds a checkpoint if it is due, never within a command.
     fn checkpoint_if_due(&mut self) {
-        let is_due = |last: &Checkpoint| {
+        let is_due = |last: &SimCheckpoint| {
             self.steps > last.steps && self.now() >= last.run.world.now.plus_millis(CHECKPOINT_EVERY_MS)
         };
         if !self.is_in_command && self.checkpoints.last().is_none_or(is_due) {
-            self.checkpoints.push(Checkpoint {
+            self.checkpoints.push(SimCheckpoint {
                 steps: self.steps,
                 next_command: self.next_command,
                 run: self.run.clone(),
@@ -568,13 +580,13 @@ mod tests {
         Instant::from_millis(ms)
     }
 
-    fn execute_line(timeline: &mut Timeline, line: &str) -> Reply {
+    fn execute_line(timeline: &mut SimTimeline, line: &str) -> Reply {
         timeline.execute(parse_line(line).expect("a command"))
     }
 
     #[test]
     fn a_rewound_run_comes_to_the_same_state_again() {
-        let mut timeline = Timeline::new(SimRun::new(SimOptions::for_seed(5), None));
+        let mut timeline = SimTimeline::new(SimRun::new(SimOptions::for_seed(5), None));
         timeline.go_to(at(4_000));
         let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
         timeline.go_to(at(9_000));
@@ -591,35 +603,35 @@ mod tests {
 
     #[test]
     fn a_command_that_fails_an_assertion_leaves_the_world_as_it_was() {
-        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(1_500));
-        assert!(execute_line(&mut timeline, "kill 3").is_done());
+        assert!(execute_line(&mut timeline, "kill 3").is_success());
         timeline.run_to(at(2_700));
         let before = (timeline.steps(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
-        timeline.commands.push(CommandEntry { step, at, command, outcome: None, end_step: step });
+        timeline.commands.push(ExecutedCommand { step, at, command, outcome: None, end_step: step });
         timeline.next_command += 1;
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();
-        assert!(!timeline.roll_back_command(1, &"a broker has an end").is_done());
+        assert!(!timeline.roll_back_command(1, &"a broker has an end").is_success());
         assert_eq!((timeline.steps(), timeline.now(), timeline.world().trace.hash()), before);
         assert_eq!(timeline.violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
-        assert!(execute_line(&mut timeline, "start 3").is_done());
+        assert!(execute_line(&mut timeline, "start 3").is_success());
     }
 
     #[test]
     fn rewinding_into_a_command_goes_to_its_start() {
-        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(2_000));
         let entry = timeline.steps();
-        assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_done());
+        assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_success());
         let end = timeline.now();
         assert!(end > at(4_900), "{end}");
         let done = (timeline.steps(), timeline.world().trace.hash());
         for go_back in [
-            |timeline: &mut Timeline| timeline.go_to(at(4_000)),
-            |timeline: &mut Timeline| timeline.go_to_step(timeline.steps() - 1),
+            |timeline: &mut SimTimeline| timeline.go_to(at(4_000)),
+            |timeline: &mut SimTimeline| timeline.go_to_step(timeline.steps() - 1),
         ] {
             go_back(&mut timeline);
             assert_eq!((timeline.steps(), timeline.now() <= at(2_000), timeline.commands().len()), (entry, true, 1));
@@ -629,27 +641,27 @@ mod tests {
             assert_eq!((timeline.steps(), timeline.world().trace.hash()), done);
         }
         timeline.go_to(at(3_000));
-        assert!(timeline.query(parse_line("topic list").expect("a question")).is_done());
+        assert!(timeline.query(parse_line("topic list").expect("a question")).is_success());
         assert!(timeline.is_in_the_past() && timeline.branch() == 0, "a question changes nothing");
     }
 
     #[test]
     fn a_command_in_the_past_begins_a_branch_and_is_repeated_with_it() {
-        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(2_000));
-        assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_done());
+        assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_success());
         timeline.run_to(at(6_000));
-        assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         timeline.go_to(at(1_500));
-        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         assert_eq!((timeline.branch(), timeline.commands().len()), (0, 1));
-        assert!(execute_line(&mut timeline, "kill 3").is_done());
+        assert!(execute_line(&mut timeline, "kill 3").is_success());
         assert_eq!((timeline.branch(), timeline.commands().len()), (1, 1));
         timeline.run_to(at(6_000));
-        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
-        assert!(execute_line(&mut timeline, "kill 2").is_done());
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
+        assert!(execute_line(&mut timeline, "kill 2").is_success());
         timeline.run_to(at(7_000));
-        assert!(execute_line(&mut timeline, "expect alive = 1").is_done());
+        assert!(execute_line(&mut timeline, "expect alive = 1").is_success());
         let hash = timeline.world().trace.hash();
         timeline.go_to(at(5_000));
         timeline.run_to(at(7_000));

@@ -29,7 +29,7 @@ impl<T> ChunkedList<T> {
         self.len() == 0
     }
 
-    /// The item at a place.
+    /// The item at an index.
     pub fn get(&self, index: usize) -> Option<&T> {
         let at = index + self.skipped;
         self.chunks.get(at / CHUNK_LEN)?.get(at % CHUNK_LEN)
@@ -40,7 +40,7 @@ impl<T> ChunkedList<T> {
         self.get(self.len().checked_sub(1)?)
     }
 
-    /// The items within a range of places, as far as there are any.
+    /// The items within a range of indices, as far as there are any.
     pub fn range(&self, range: Range<usize>) -> impl DoubleEndedIterator<Item = &T> {
         let to = range.end.min(self.len()) + self.skipped;
         let from = (range.start + self.skipped).min(to);
@@ -59,7 +59,7 @@ impl<T> ChunkedList<T> {
         self.iter_from(0)
     }
 
-    /// The first place whose item is not before the wanted one, in a list that is sorted by `is_before`. Fast near the end.
+    /// The first index whose item is not before the wanted one, in a list that is sorted by `is_before`. Fast near the end.
     pub fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> usize {
         // The search includes the removed items of the first chunk: they came before.
         let holds = |chunk: &Arc<Vec<T>>| chunk.first().is_some_and(&is_before);
@@ -136,7 +136,7 @@ impl<T> Index<usize> for ChunkedList<T> {
     type Output = T;
 
     fn index(&self, index: usize) -> &T {
-        self.get(index).expect("a place in the list")
+        self.get(index).expect("the index is in range")
     }
 }
 

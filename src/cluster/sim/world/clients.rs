@@ -5,15 +5,15 @@
 //!
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
-use super::{PendingRequest, PowerState, SimEvent, StepOutcome, World, wall_time};
-use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, ConnectionKey, SimConnection};
+use super::{SimEvent, SimProcessState, SimStepOutcome, UnansweredRequest, World, wall_time};
+use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafkarium_client::{OutgoingRequest, RequestError, RequestResult, newest_version};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::messages::{MessageKey, MessageRole};
+use kafkarium_observer::messages::{InFlightMessageKey, RpcDirection};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -30,7 +30,7 @@ const STORM_GAP: Duration = Duration::from_millis(500);
 const ADMIN_CLIENT: SimClientId = SimClientId(u32::MAX);
 /// The connection of requests from outside.
 pub(super) const ADMIN_CONNECTION: ConnectionId = ConnectionId(0);
-/// How long a request from outside is under way, in nanoseconds.
+/// How long a request from outside is in flight, in nanoseconds.
 const ADMIN_DELAY_NS: u64 = 100_000;
 /// How long it takes to refuse a connection, in nanoseconds.
 const CONNECTION_REFUSED_NS: u64 = 100_000;
@@ -42,9 +42,9 @@ const READ_AFTER_MS: u64 = 500;
 /// The version of ApiVersions that all brokers support.
 const API_VERSIONS_VERSION: i16 = 0;
 
-/// A request on its way.
+/// A client's request in flight to a simulated broker.
 #[derive(Debug, Clone)]
-pub struct InFlightRequest {
+pub struct SimRequest {
     client: SimClientId,
     connection: ConnectionId,
     broker: BrokerId,
@@ -55,17 +55,17 @@ pub struct InFlightRequest {
     request: Request,
 }
 
-impl InFlightRequest {
+impl SimRequest {
     pub(super) fn broker(&self) -> BrokerId {
         self.broker
     }
 
-    pub(super) fn key(&self) -> MessageKey {
-        MessageKey::Client(self.connection, self.attempt, MessageRole::Request)
+    pub(super) fn key(&self) -> InFlightMessageKey {
+        InFlightMessageKey::Client(self.connection, self.attempt, RpcDirection::Request)
     }
 
     /// Its data for the ring of messages.
-    pub(super) fn wire_parts(&self) -> (SimClientId, BrokerId, MessageKey, RequestHeader, &Request) {
+    pub(super) fn capture_fields(&self) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
         let (api, version) = (self.request.api(), self.version);
         let correlation_id = correlation_id(self.attempt);
         let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
@@ -94,7 +94,7 @@ impl World {
         self.clients.keys().next_back().map_or(SimClientId(0), |last| SimClientId(last.0 + 1))
     }
 
-    /// Gives a client a turn at once, after a command has changed it.
+    /// Schedules a poll of a client at once, after a command has changed it.
     pub fn poll_client_soon(&mut self, id: SimClientId) {
         self.schedule(self.now, SimEvent::ClientPoll { client: id });
     }
@@ -123,17 +123,17 @@ impl World {
         let writes =
             |event: &SimEvent| matches!(event, SimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
         let stopped = self.stalled_messages.iter().map(|(_, event)| event);
-        self.now < self.written_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
+        self.now < self.last_write_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
     }
 
     /// Makes members leave their groups for good. Returns whether there were any.
-    pub fn retire_members(&mut self) -> bool {
+    pub fn stop_group_members(&mut self) -> bool {
         let retired: Vec<SimClientId> = self
             .clients
             .values_mut()
             .filter(|client| client.stays_in_group())
             .map(|client| {
-                client.retire();
+                client.leave_permanently();
                 client.id()
             })
             .collect();
@@ -143,8 +143,8 @@ impl World {
         !retired.is_empty()
     }
 
-    /// Whether a client's process runs. If it is paused, the event waits.
-    pub(super) fn admit_client_event(&mut self, event: &SimEvent) -> bool {
+    /// Returns whether the event's client runs. If the client is paused, this defers the event.
+    pub(super) fn run_or_defer(&mut self, event: &SimEvent) -> bool {
         let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
@@ -153,36 +153,40 @@ impl World {
     }
 
     /// A request arrives at its broker.
-    pub(super) fn deliver_request(&mut self, sent: InFlightRequest) -> StepOutcome {
+    pub(super) fn deliver_request(&mut self, sent: SimRequest) -> SimStepOutcome {
         if let Some(until) = self.muted_until(sent.connection) {
             self.schedule(until, SimEvent::Request(Box::new(sent)));
-            return StepOutcome::default();
+            return SimStepOutcome::default();
         }
         let key = sent.key();
-        let InFlightRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
-        if self.nodes.get(&broker).is_none_or(|node| node.incarnation != incarnation || node.power == PowerState::Off) {
+        let SimRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
+        if self
+            .nodes
+            .get(&broker)
+            .is_none_or(|node| node.incarnation != incarnation || node.power == SimProcessState::Off)
+        {
             let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
-            self.with_wire(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             self.schedule(at, SimEvent::Response { client, connection, attempt, response: None });
-            return StepOutcome::default();
+            return SimStepOutcome::default();
         }
         let label = request.api().name();
         if self.links.consume_drop(broker, false, label) {
             self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
-            self.with_wire(|ring, now| ring.record_dropped(key, now, "dropped"));
-            return StepOutcome::default();
+            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            return SimStepOutcome::default();
         }
-        self.with_wire(|ring, now| ring.record_delivered(key, now));
+        self.with_message_ring(|ring, now| ring.record_delivered(key, now));
         let dialer = self.clients.get(&client).map(|client| &client.connections);
-        if dialer.is_some_and(|dialer| dialer.has_newer(broker, connection)) {
+        if dialer.is_some_and(|dialer| dialer.has_newer_connection(broker, connection)) {
             *self.counts.entry("clients' requests overtaken").or_default() += 1;
         }
         if matches!(request, Request::Produce(_)) {
-            self.written_at = self.now;
+            self.last_write_at = self.now;
         }
-        self.tokens += 1;
-        let token = RequestToken(self.tokens);
-        let correlation_id = i32::try_from(self.tokens % 1_000_000).expect("six digits");
+        self.last_token += 1;
+        let token = RequestToken(self.last_token);
+        let correlation_id = i32::try_from(self.last_token % 1_000_000).expect("six digits");
         let client_id = self.clients.get(&client).and_then(SimClient::client_id).map(str::to_owned);
         let header = RequestHeader {
             api: request.api(),
@@ -191,12 +195,12 @@ impl World {
             client_id,
             client_host: Some(Ipv4Addr::LOCALHOST.into()),
         };
-        let request = if self.has_codec { request_round_trip(&header, &request) } else { request };
+        let request = if self.uses_codec { request_round_trip(&header, &request) } else { request };
         if client != ADMIN_CLIENT {
             self.count_request(broker, (connection, token), &header, &request);
         }
         self.pending_requests
-            .insert(token, PendingRequest { client, connection, attempt, broker, header: header.clone() });
+            .insert(token, UnansweredRequest { client, connection, attempt, broker, header: header.clone() });
         let outcome =
             self.step_broker(broker, incarnation, Input::Request { token, connection, header, request }, label);
         self.record_request_time(broker, connection);
@@ -206,32 +210,34 @@ impl World {
     /// A broker responds to a request.
     pub(super) fn respond(&mut self, token: RequestToken, response: Response) {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
-        let PendingRequest { client, connection, attempt, broker, header } = pending;
+        let UnansweredRequest { client, connection, attempt, broker, header } = pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
         if self.links.consume_drop(broker, true, header.api.name()) {
-            self.with_wire(|ring, now| ring.record_dropped(key, now, "dropped"));
+            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
         }
-        let response = if self.has_codec { response_round_trip(&header, &response) } else { response };
+        let response = if self.uses_codec { response_round_trip(&header, &response) } else { response };
         let mut at = self.random_arrival();
         if let Some(client) = self.clients.get(&client) {
             if client.drops_responses {
-                self.with_wire(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
+                self.with_message_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
                 return;
             }
             at = at + client.delay;
         }
-        let bytes = || frame_bytes(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
+        let bytes = || frame_len(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
         let link = (broker, CLIENTS);
         let at = if client == ADMIN_CLIENT { at } else { self.arrival_with_faults(link, at, bytes) };
         let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_stopped();
-        self.with_wire(|ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) });
+        self.with_message_ring(
+            |ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) },
+        );
         let event = SimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
         if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
     }
 
-    /// Drops the requests to a broker whose process has ended. Requests from outside learn it here, clients by `reset_clients`.
+    /// Drops the requests to a broker whose process has ended. Requests from outside learn it here, clients by a reset.
     pub(super) fn drop_requests(&mut self, id: BrokerId) {
         let dropped: Vec<RequestToken> =
             self.pending_requests.iter().filter(|(_, pending)| pending.broker == id).map(|(token, _)| *token).collect();
@@ -248,7 +254,7 @@ impl World {
     }
 
     /// Resets the clients' connections to a process that ends.
-    pub(super) fn reset_clients(&mut self, id: BrokerId) {
+    pub(super) fn reset_client_connections(&mut self, id: BrokerId) {
         let mut reset = Vec::new();
         for client in self.clients.values() {
             let here = client.connections.connections().filter(|(route, _)| route.broker == id);
@@ -282,15 +288,15 @@ impl World {
         }
     }
 
-    /// When a message arrives over a link with faults that would arrive at `alone` without them.
-    fn arrival_with_faults(&mut self, link: Link, alone: Instant, bytes: impl FnOnce() -> u64) -> Instant {
+    /// When a message arrives over a link with faults that would arrive at `base_arrival` without them.
+    fn arrival_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
         let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
         let late = self.links.arrival_time(link, bytes, self.now, &mut self.rng).since(self.now);
-        alone + late
+        base_arrival + late
     }
 
     /// Sends the messages that waited for a link, if it is open again.
-    pub fn release_stopped(&mut self, link: Link) {
+    pub fn release_stalled(&mut self, link: Link) {
         if self.links.faults(link).is_stopped() {
             return;
         }
@@ -312,8 +318,8 @@ impl World {
         attempt: u64,
         response: Option<Box<Response>>,
     ) {
-        let key = MessageKey::Client(connection, attempt, MessageRole::Response);
-        self.with_wire(|ring, now| ring.record_delivered(key, now));
+        let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
+        self.with_message_ring(|ring, now| ring.record_delivered(key, now));
         if id == ADMIN_CLIENT {
             self.admin_responses.insert(attempt, response.map(|response| *response));
             return;
@@ -322,10 +328,10 @@ impl World {
         // Messages on a connection that the client has closed are ignored.
         if let Some(route) = client.connections.key_of(connection) {
             match response {
-                None => self.connection_lost(&mut client, route, "connection reset"),
+                None => self.fail_connection(&mut client, route, "connection reset"),
                 Some(response) if attempt == API_VERSIONS_CALL_ID => {
                     for call in client.connections.on_api_versions(route, &response) {
-                        self.transmit_call(&mut client, route, call);
+                        self.send_versioned(&mut client, route, call);
                     }
                 }
                 Some(response) => {
@@ -348,7 +354,7 @@ impl World {
         self.poll_client_by_id(id);
     }
 
-    /// A client's turn.
+    /// Polls the client with this id.
     pub(super) fn poll_client_by_id(&mut self, id: SimClientId) {
         let Some(mut client) = self.clients.remove(&id) else { return };
         self.poll_client(&mut client);
@@ -357,12 +363,12 @@ impl World {
 
     fn poll_client(&mut self, client: &mut SimClient) {
         let (now, id) = (self.now, client.id());
-        while let Some(route) = client.connections.timed_out(now) {
-            self.connection_lost(client, route, "no answer in time");
+        while let Some(route) = client.connections.timed_out_connection(now) {
+            self.fail_connection(client, route, "no answer in time");
         }
-        let is_quiet = self.clients.values().all(|other| other.is_quiet(now));
-        let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.is_quiet(now));
-        let ledger = if client.as_command().is_some() { &mut self.commanded_ledger } else { &mut self.ledger };
+        let is_quiet = self.clients.values().all(|other| other.has_stopped_writing(now));
+        let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.has_stopped_writing(now));
+        let ledger = if client.as_command().is_some() { &mut self.command_ledger } else { &mut self.ledger };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
         client.prepare(&cx);
         let output = client.client_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
@@ -375,7 +381,7 @@ impl World {
         client.connections.add_addresses(output.addresses);
         let mut has_failed = false;
         for call in output.requests {
-            has_failed |= !self.dispatch(client, call);
+            has_failed |= !self.dispatch_request(client, call);
         }
         // Unsent requests keep the connections open, also those without a response.
         if client.client_mut(now).is_none() && !client.connections.has_queued() {
@@ -395,7 +401,7 @@ impl World {
     }
 
     /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
-    fn dispatch(&mut self, client: &mut SimClient, call: OutgoingRequest) -> bool {
+    fn dispatch_request(&mut self, client: &mut SimClient, call: OutgoingRequest) -> bool {
         let now = self.now;
         let route = client
             .connections
@@ -425,13 +431,13 @@ impl World {
             }
         }
         if client.connections.enqueue(now, route, &call) {
-            return self.transmit_call(client, route, call);
+            return self.send_versioned(client, route, call);
         }
         true
     }
 
     /// Sends a call in the version that both sides support; false if there is none.
-    fn transmit_call(&mut self, client: &mut SimClient, route: ConnectionKey, call: OutgoingRequest) -> bool {
+    fn send_versioned(&mut self, client: &mut SimClient, route: SimConnectionKey, call: OutgoingRequest) -> bool {
         let api: ApiKey = call.request.api();
         let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
         let Some(version) = version else {
@@ -451,7 +457,7 @@ impl World {
     fn send_request(
         &mut self,
         client: &mut SimClient,
-        route: ConnectionKey,
+        route: SimConnectionKey,
         attempt: u64,
         version: i16,
         request: Request,
@@ -459,16 +465,16 @@ impl World {
         let link = (CLIENTS, route.broker);
         let header =
             RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None, client_host: None };
-        let bytes = || frame_bytes(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()));
+        let bytes = || frame_len(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()));
         let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
         let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
         let late_ms = if is_late { self.rng.range(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
-        let alone = self.random_arrival().plus_millis(late_ms) + client.delay;
-        let alone = self.arrival_with_faults(link, alone, bytes);
+        let base_arrival = self.random_arrival().plus_millis(late_ms) + client.delay;
+        let base_arrival = self.arrival_with_faults(link, base_arrival, bytes);
         let id = client.id();
         let connection = client.connections.connection(route).expect("a connection that was opened");
-        let (at, incarnation) = (connection.next_arrival(alone), connection.incarnation);
-        let sent = InFlightRequest {
+        let (at, incarnation) = (connection.next_arrival(base_arrival), connection.incarnation);
+        let sent = SimRequest {
             client: id,
             connection: connection.id,
             broker: route.broker,
@@ -483,7 +489,7 @@ impl World {
     }
 
     /// Closes a connection: every call on it fails.
-    fn connection_lost(&mut self, client: &mut SimClient, route: ConnectionKey, reason: &str) {
+    fn fail_connection(&mut self, client: &mut SimClient, route: SimConnectionKey, reason: &str) {
         let now = self.now;
         let Some((mut connection, calls)) = client.connections.close(route) else { return };
         if !calls.is_empty() {
@@ -502,7 +508,7 @@ impl World {
         );
     }
 
-    /// Notes that a client has to retry: many at once are a storm.
+    /// Records that a client has to retry: many at once are a storm.
     fn record_client_failure(&mut self, client: SimClientId) {
         let now = self.now;
         self.recent_failures.retain(|(at, other)| now.since(*at) < STORM_WINDOW && *other != client);
@@ -518,9 +524,9 @@ impl World {
     }
 
     fn close_client_connections(&mut self, client: &mut SimClient) {
-        let open: Vec<ConnectionKey> = client.connections.connections().map(|(route, _)| route).collect();
+        let open: Vec<SimConnectionKey> = client.connections.connections().map(|(route, _)| route).collect();
         for route in open {
-            self.connection_lost(client, route, "the client has ended");
+            self.fail_connection(client, route, "the client has ended");
         }
     }
 
@@ -531,7 +537,7 @@ impl World {
         let (at, incarnation) =
             (Instant(self.now.0 + ADMIN_DELAY_NS), self.nodes.get(&broker).map_or(0, |node| node.incarnation));
         let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);
-        let sent = InFlightRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
+        let sent = SimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
         self.record_request_sent(None, &sent, Some(at));
         self.schedule(at, SimEvent::Request(Box::new(sent)));
         attempt
@@ -544,19 +550,20 @@ impl World {
 }
 
 /// How many bytes a frame has; 0 if it cannot be encoded.
-fn frame_bytes<E>(length: Result<usize, E>) -> u64 {
+fn frame_len<E>(length: Result<usize, E>) -> u64 {
     length.ok().and_then(|length| u64::try_from(length).ok()).unwrap_or_default()
 }
 
 /// A request after it was encoded and decoded.
 fn request_round_trip(header: &RequestHeader, request: &Request) -> Request {
-    let frame = codec::encode_request(header, request).expect("our own clients ask what can be written");
+    let frame = codec::encode_request(header, request).expect("the requests of our own clients can be encoded");
     codec::decode_request(frame.to_bytes().slice(4..)).expect("what was written can be read").1
 }
 
 /// A response after it was encoded and decoded.
 fn response_round_trip(header: &RequestHeader, response: &Response) -> Response {
-    let frame = codec::encode_response(header, response).expect("a handler answers what its version can carry");
+    let frame =
+        codec::encode_response(header, response).expect("a response can be encoded in the version of its request");
     let frame = frame.to_bytes().slice(4..);
     codec::decode_response(header.api, header.version, frame).expect("what was written can be read").1
 }

@@ -11,30 +11,30 @@ const MILLION: i128 = 1_000_000;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DriftingClock {
     /// It runs faster by so many parts in a million.
-    per_million: i64,
+    drift_ppm: i64,
     /// Since when, by the simulation's clock and by its own.
     since: (Instant, Instant),
 }
 
 impl DriftingClock {
     /// From now on it runs faster by so many parts in a million; slower if negative.
-    pub fn set_drift(&mut self, now: Instant, per_million: i64) {
+    pub fn set_drift(&mut self, now: Instant, drift_ppm: i64) {
         self.since = (now, self.local_time(now));
-        self.per_million = per_million;
+        self.drift_ppm = drift_ppm;
     }
 
     /// Its time at a moment of the simulation.
     pub fn local_time(&self, now: Instant) -> Instant {
         let passed = i128::from(now.0) - i128::from(self.since.0.0);
-        let here = passed + passed * i128::from(self.per_million) / MILLION;
-        saturating_instant(i128::from(self.since.1.0) + here)
+        let local_elapsed = passed + passed * i128::from(self.drift_ppm) / MILLION;
+        saturating_instant(i128::from(self.since.1.0) + local_elapsed)
     }
 
     /// The first moment of the simulation at which it shows at least this.
     pub fn to_sim_time(&self, local: Instant) -> Instant {
-        let here = i128::from(local.0) - i128::from(self.since.1.0);
-        let pace = MILLION + i128::from(self.per_million);
-        let passed = (here * MILLION).div_euclid(pace);
+        let local_elapsed = i128::from(local.0) - i128::from(self.since.1.0);
+        let pace = MILLION + i128::from(self.drift_ppm);
+        let passed = (local_elapsed * MILLION).div_euclid(pace);
         // Rounding is off by two at most.
         let mut at = saturating_instant(i128::from(self.since.0.0) + passed - 2);
         while self.local_time(at) < local {

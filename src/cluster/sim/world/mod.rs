@@ -18,16 +18,16 @@ mod wire_capture;
 
 use crate::racks::Racks;
 use crate::sim::clients::{SimClient, SimClientId};
-use crate::sim::world::disk::CrashOutcome;
+use crate::sim::world::disk::DiskCrashOutcome;
 use crate::sim::world::network::SimNetwork;
 use crate::sim::world::trace::SimTrace;
-use kafkarium_command::link_faults::{Delivery, Link, Links};
+use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogRead, RequestToken, SequenceCounters};
+use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, LogReader, RequestToken};
 use kafkarium_engine::mutant::Mutant;
-use kafkarium_engine::observe::{Event, EventKind};
+use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_observer::ledger::{Ledger, LedgerReport};
@@ -41,9 +41,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use node::{PowerState, SimNode};
+pub use node::{SimBroker, SimProcessState};
 
-/// A broker that starts again within this time after its last start has restarted in vain.
+/// A restart within this time after the last start counts towards a crash loop.
 const SHORT_UPTIME: Duration = Duration::from_millis(1_000);
 /// So many such starts in a row are a crash loop.
 const CRASH_LOOP_STARTS: u32 = 3;
@@ -53,7 +53,7 @@ const WALL_START_MS: i64 = 1_790_000_000_000;
 /// How often a store syncs what it has, in milliseconds.
 const FLUSH_INTERVAL_MS: u64 = 1_000;
 /// The most events in a virtual millisecond: a guard against brokers that keep each other or themselves busy forever.
-const STEPS_IN_A_MILLISECOND_MAX: u32 = 20_000;
+const STEPS_PER_MS_MAX: u32 = 20_000;
 /// Events are numbered from here on; faults have smaller numbers.
 const FIRST_EVENT_NUMBER: u64 = 1 << 32;
 
@@ -73,14 +73,14 @@ pub enum SimEvent {
     /// A store that lagged accepts writes again.
     HasCapacity { broker: BrokerId, incarnation: u32 },
     /// A client's request arrives.
-    Request(Box<clients::InFlightRequest>),
+    Request(Box<clients::SimRequest>),
     /// A broker's response arrives, or the end of a connection.
     Response { client: SimClientId, connection: ConnectionId, attempt: u64, response: Option<Box<Response>> },
     /// A client has closed its connection.
     Disconnected { broker: BrokerId, incarnation: u32, connection: ConnectionId },
     /// A client's timer.
     ClientWake { client: SimClientId },
-    /// A client's turn, independent of its timer.
+    /// A poll of a client, independent of its timer.
     ClientPoll { client: SimClientId },
     /// A paused client resumes.
     ClientResume { client: SimClientId },
@@ -93,12 +93,12 @@ pub enum SimEvent {
 /// A fault in a simulated cluster, or its end. `faults` defines the kinds, and when each is allowed.
 pub trait InjectableFault: fmt::Debug + Send + Sync {
     /// Injects it, if it is allowed now. Returns the events of the broker concerned.
-    fn inject(&self, world: &mut World) -> StepOutcome;
+    fn inject(&self, world: &mut World) -> SimStepOutcome;
 }
 
 /// A request that a broker has not answered yet.
 #[derive(Debug, Clone)]
-struct PendingRequest {
+struct UnansweredRequest {
     client: SimClientId,
     connection: ConnectionId,
     attempt: u64,
@@ -108,19 +108,19 @@ struct PendingRequest {
 
 /// What a step led to, for the checkers.
 #[derive(Debug, Clone, Default)]
-pub struct StepOutcome {
+pub struct SimStepOutcome {
     /// The broker that took a step.
     pub stepped: Option<BrokerId>,
-    pub events: Vec<Event>,
-    /// The client that took a turn.
+    pub events: Vec<BrokerEvent>,
+    /// The client that was polled.
     pub client: Option<SimClientId>,
     /// The metadata that the broker had applied, if its process ended in the step: others may act on it already.
     pub last_metadata: Option<Arc<MetadataImage>>,
 }
 
-impl StepOutcome {
-    fn for_client(client: SimClientId) -> StepOutcome {
-        StepOutcome { client: Some(client), ..StepOutcome::default() }
+impl SimStepOutcome {
+    fn for_client(client: SimClientId) -> SimStepOutcome {
+        SimStepOutcome { client: Some(client), ..SimStepOutcome::default() }
     }
 }
 
@@ -131,15 +131,15 @@ pub struct World {
     /// The virtual time.
     pub now: Instant,
     /// The brokers.
-    pub nodes: BTreeMap<BrokerId, SimNode>,
+    pub nodes: BTreeMap<BrokerId, SimBroker>,
     /// The links between them.
     pub network: SimNetwork,
     /// Faults of links, as on a live host.
-    pub links: Links,
+    pub links: LinkFaultTable,
     /// The brokers whose certificate has expired. `None`: clients connect without TLS.
     pub expired_certs: Option<BTreeSet<BrokerId>>,
     /// Whether every client's message also goes through the codec: it changes nothing unless the codec is wrong.
-    pub has_codec: bool,
+    pub uses_codec: bool,
     /// One in so many EndTxn requests is late by seconds, and its connection with it; 0 for none.
     pub late_ends_one_in: u64,
     pub clients: BTreeMap<SimClientId, SimClient>,
@@ -148,7 +148,7 @@ pub struct World {
     /// Acknowledged records, and what the clients read.
     pub ledger: Ledger,
     /// The same for clients that commands started: commands can make them lose records, so no rule checks them.
-    pub commanded_ledger: Ledger,
+    pub command_ledger: Ledger,
     /// Whether faults may exceed Kafka's contract, so that records can be lost.
     pub may_lose_records: bool,
     /// One line per event.
@@ -157,17 +157,17 @@ pub struct World {
     last_event_number: u64,
     /// Faults come before other events at the same time, so it does not matter when they were planned.
     last_fault_number: u64,
-    steps_at_once: u32,
+    steps_this_ms: u32,
     rng: Prng,
-    tokens: u64,
+    last_token: u64,
     /// When records of a client arrived last.
-    written_at: Instant,
+    last_write_at: Instant,
     /// How many connections clients have opened.
     connections: u64,
-    pending_requests: BTreeMap<RequestToken, PendingRequest>,
+    pending_requests: BTreeMap<RequestToken, UnansweredRequest>,
     /// What waits until a link between a broker and its clients is no longer stopped.
     stalled_messages: Vec<(Link, SimEvent)>,
-    /// Responses to [`World::ask`].
+    /// Responses to [`World::send_admin_request`].
     admin_responses: BTreeMap<u64, Option<Response>>,
     /// Messages between brokers that are being overtaken.
     overtaken: Vec<reordering::ReorderedMessage>,
@@ -177,13 +177,13 @@ pub struct World {
     storm_at: Option<Instant>,
     last_admin_request: u64,
     /// Events that the observer has not processed yet; `None` without an observer.
-    pub observed_events: Option<Vec<Event>>,
+    pub observed_events: Option<Vec<BrokerEvent>>,
     /// The newest messages; `None` without an observer.
-    pub wire: Option<kafkarium_observer::messages::MessageRing>,
+    pub wire: Option<kafkarium_observer::messages::MessageCaptureRing>,
     /// What clients write and read.
-    traffic: traffic::TrafficCounter,
+    traffic: traffic::SimTrafficCounter,
     /// Connections whose clients have used up a quota.
-    muted: quotas::QuotaState,
+    quotas: quotas::SimQuotaState,
     /// Events counted by name, to prove that rare ones occur.
     pub counts: BTreeMap<&'static str, u64>,
 }
@@ -213,7 +213,7 @@ impl World {
         let mut nodes = BTreeMap::new();
         for (broker, directory) in directories {
             let config = broker_config(broker, directory, ids.uuid(), voters.clone(), cluster.clone());
-            let node = SimNode::new(config, rng.fork("broker"));
+            let node = SimBroker::new(config, rng.fork("broker"));
             nodes.insert(broker, node);
         }
         World {
@@ -221,23 +221,23 @@ impl World {
             now: Instant::from_millis(1),
             nodes,
             network: SimNetwork::default(),
-            links: Links::default(),
+            links: LinkFaultTable::default(),
             expired_certs: None,
-            has_codec: false,
+            uses_codec: false,
             late_ends_one_in: 0,
             clients: BTreeMap::new(),
             deferred: BTreeMap::new(),
             ledger: Ledger::default(),
-            commanded_ledger: Ledger::default(),
+            command_ledger: Ledger::default(),
             may_lose_records: false,
             trace: SimTrace::default(),
             queue: BTreeMap::new(),
             last_event_number: FIRST_EVENT_NUMBER,
             last_fault_number: 0,
-            steps_at_once: 0,
+            steps_this_ms: 0,
             rng: rng.fork("world"),
-            tokens: 0,
-            written_at: Instant::ZERO,
+            last_token: 0,
+            last_write_at: Instant::ZERO,
             connections: 0,
             pending_requests: BTreeMap::new(),
             stalled_messages: Vec::new(),
@@ -248,8 +248,8 @@ impl World {
             last_admin_request: 0,
             observed_events: None,
             wire: None,
-            traffic: traffic::TrafficCounter::default(),
-            muted: quotas::QuotaState::default(),
+            traffic: traffic::SimTrafficCounter::default(),
+            quotas: quotas::SimQuotaState::default(),
             counts: BTreeMap::new(),
         }
     }
@@ -283,11 +283,11 @@ impl World {
 
     /// What became of the records of all clients; `None` if no client ever wrote.
     pub fn ledger_report(&self) -> Option<LedgerReport> {
-        match (self.ledger.is_empty(), self.commanded_ledger.is_empty()) {
+        match (self.ledger.is_empty(), self.command_ledger.is_empty()) {
             (true, true) => None,
             (false, true) => Some(self.ledger.report()),
-            (true, false) => Some(self.commanded_ledger.report()),
-            (false, false) => Some(self.ledger.report().merge(self.commanded_ledger.report())),
+            (true, false) => Some(self.command_ledger.report()),
+            (false, false) => Some(self.ledger.report().merge(self.command_ledger.report())),
         }
     }
 
@@ -320,32 +320,32 @@ impl World {
     }
 
     /// Processes the next event; `None` if there is none.
-    pub fn step(&mut self) -> Option<StepOutcome> {
+    pub fn step(&mut self) -> Option<SimStepOutcome> {
         let ((at, _), event) = self.queue.pop_first()?;
         assert!(at >= self.now, "time does not go back");
         let is_same = at.as_millis() == self.now.as_millis();
-        self.steps_at_once = if is_same { self.steps_at_once + 1 } else { 0 };
-        assert!(self.steps_at_once < STEPS_IN_A_MILLISECOND_MAX, "time hardly moves at {at}: {event:?}");
+        self.steps_this_ms = if is_same { self.steps_this_ms + 1 } else { 0 };
+        assert!(self.steps_this_ms < STEPS_PER_MS_MAX, "time hardly moves at {at}: {event:?}");
         self.now = at;
         Some(self.process_event(event))
     }
 
-    fn process_event(&mut self, event: SimEvent) -> StepOutcome {
+    fn process_event(&mut self, event: SimEvent) -> SimStepOutcome {
         if let Some(broker) = event.broker()
-            && self.nodes.get(&broker).is_some_and(|node| node.power == PowerState::Suspended)
+            && self.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
         {
             let now = self.now;
             self.nodes.get_mut(&broker).expect("a broker").deferred.push((now, event));
-            return StepOutcome::default();
+            return SimStepOutcome::default();
         }
-        if !self.admit_client_event(&event) {
-            return StepOutcome::default();
+        if !self.run_or_defer(&event) {
+            return SimStepOutcome::default();
         }
         match event {
             SimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
             SimEvent::Deliver { from, to, incarnation, message } => {
                 let label = message_name(&message);
-                self.record_peer_arrived(wire_capture::peer_key(from, to, &message), to, incarnation);
+                self.record_peer_arrived(wire_capture::peer_message_key(from, to, &message), to, incarnation);
                 self.step_broker(to, incarnation, Input::Peer { from, message: *message }, label)
             }
             SimEvent::LinkDown { at, incarnation, peer } => {
@@ -355,7 +355,7 @@ impl World {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
                 if node.incarnation != incarnation || node.broker.is_none() {
                     // The crash has already decided whether this write survives, and steps are counted from 1 again.
-                    return StepOutcome::default();
+                    return SimStepOutcome::default();
                 }
                 let had_capacity = node.disk.has_capacity();
                 match node.disk.finish_step(seq, sync) {
@@ -374,7 +374,7 @@ impl World {
                     let at = self.now.plus_millis(FLUSH_INTERVAL_MS);
                     self.schedule(at, SimEvent::Flush { broker, incarnation });
                 }
-                StepOutcome::default()
+                SimStepOutcome::default()
             }
             SimEvent::HasCapacity { broker, incarnation } => {
                 *self.counts.entry("slow stores caught up").or_default() += 1;
@@ -386,35 +386,35 @@ impl World {
             }
             SimEvent::Response { client, connection, attempt, response } => {
                 self.deliver_response(client, connection, attempt, response);
-                StepOutcome::for_client(client)
+                SimStepOutcome::for_client(client)
             }
             SimEvent::ClientWake { client } => {
                 self.on_client_timer(client);
-                StepOutcome::for_client(client)
+                SimStepOutcome::for_client(client)
             }
             SimEvent::ClientPoll { client } => {
                 self.poll_client_by_id(client);
-                StepOutcome::for_client(client)
+                SimStepOutcome::for_client(client)
             }
             SimEvent::ClientPause { client } => {
                 *self.counts.entry("pauses of clients").or_default() += 1;
                 self.pause_client(client);
-                StepOutcome::default()
+                SimStepOutcome::default()
             }
             SimEvent::ClientResume { client } => {
                 self.resume_client(client);
-                StepOutcome::for_client(client)
+                SimStepOutcome::for_client(client)
             }
             SimEvent::Fault(fault) => fault.inject(self),
         }
     }
 
     /// A broker's timer.
-    fn wake_broker(&mut self, broker: BrokerId, incarnation: u32) -> StepOutcome {
+    fn wake_broker(&mut self, broker: BrokerId, incarnation: u32) -> SimStepOutcome {
         let node = self.nodes.get_mut(&broker).expect("a broker");
         if node.incarnation != incarnation || node.planned_wake != Some(self.now) {
             // An earlier wake took its place.
-            return StepOutcome::default();
+            return SimStepOutcome::default();
         }
         node.planned_wake = None;
         let reason = node.broker.as_ref().and_then(Broker::next_wake).map_or("wake", |wake| wake.reason);
@@ -422,14 +422,14 @@ impl World {
     }
 
     /// Gives a broker an input, unless it has restarted since.
-    fn step_broker(&mut self, id: BrokerId, incarnation: u32, input: Input, label: &str) -> StepOutcome {
+    fn step_broker(&mut self, id: BrokerId, incarnation: u32, input: Input, label: &str) -> SimStepOutcome {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.incarnation != incarnation || node.power != PowerState::On {
-            return StepOutcome::default();
+        if node.incarnation != incarnation || node.power != SimProcessState::On {
+            return SimStepOutcome::default();
         }
         let wall = node.wall_time(now);
-        let Some(broker) = node.broker.as_mut() else { return StepOutcome::default() };
+        let Some(broker) = node.broker.as_mut() else { return SimStepOutcome::default() };
         let mut out = Vec::new();
         let cx = Ctx::new(
             id,
@@ -446,8 +446,8 @@ impl World {
         self.execute_effects(id, incarnation, out)
     }
 
-    fn execute_effects(&mut self, id: BrokerId, incarnation: u32, effects: Vec<Effect>) -> StepOutcome {
-        let mut outcome = StepOutcome { stepped: Some(id), ..StepOutcome::default() };
+    fn execute_effects(&mut self, id: BrokerId, incarnation: u32, effects: Vec<Effect>) -> SimStepOutcome {
+        let mut outcome = SimStepOutcome { stepped: Some(id), ..SimStepOutcome::default() };
         let mut has_failed = false;
         for effect in effects {
             match effect {
@@ -460,7 +460,7 @@ impl World {
                     node.disk_busy_until = at;
                     self.schedule(at, SimEvent::Persisted { broker: id, incarnation, seq, sync });
                 }
-                Effect::Send { to, message } => self.send(id, to, message),
+                Effect::Send { to, message } => self.send_peer_message(id, to, message),
                 Effect::Respond { token, response } => self.respond(token, response),
                 Effect::NoResponse { token } => {
                     if let Some(pending) = self.pending_requests.remove(&token) {
@@ -468,10 +468,10 @@ impl World {
                     }
                 }
                 Effect::CloseConnection(connection) => self.close_connection(connection),
-                Effect::Mute { connection, milliseconds } => self.mute(connection, milliseconds),
+                Effect::Mute { connection, milliseconds } => self.mute_connection(connection, milliseconds),
                 Effect::Emit(event) => {
                     *self.counts.entry(event_name(&event.kind)).or_default() += 1;
-                    self.trace.event(self.now, id, &event.kind);
+                    self.trace.add_event(self.now, id, &event.kind);
                     has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
                     if let Some(observed) = self.observed_events.as_mut().filter(|_| event.kind.is_state_change()) {
                         observed.push(event.clone());
@@ -480,18 +480,18 @@ impl World {
                 }
                 Effect::ShutdownComplete => {
                     outcome.last_metadata = self.metadata_of(id);
-                    self.power_down(id, |node, _| {
+                    self.crash_broker(id, |node, _| {
                         node.disk.close();
-                        CrashOutcome::default()
+                        DiskCrashOutcome::default()
                     });
-                    self.reset_clients(id);
+                    self.reset_client_connections(id);
                 }
             }
         }
         if has_failed {
             outcome.last_metadata = outcome.last_metadata.or_else(|| self.metadata_of(id));
             // Its only log directory is offline: the process ends, as Kafka's does.
-            self.kill(id);
+            self.kill_broker(id);
         }
         self.schedule_wake(id);
         outcome
@@ -512,58 +512,64 @@ impl World {
         }
     }
 
-    fn send(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
+    fn send_peer_message(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.record_peer_sent(from, to, &message);
         if !self.overtaken.is_empty() {
             self.record_overtaking((from, to), &message);
         }
-        match self.links.send((from, to), message, self.now, &mut self.rng) {
-            Delivery::Now(message) => self.transmit(from, to, self.now, message),
-            Delivery::At(at, message) => self.transmit(from, to, at, message),
-            Delivery::Overtaken(at, message) => {
+        match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
+            LinkDelivery::Now(message) => self.schedule_delivery(from, to, self.now, message),
+            LinkDelivery::At(at, message) => self.schedule_delivery(from, to, at, message),
+            LinkDelivery::Overtaken(at, message) => {
                 self.record_overtaken((from, to), at, &message);
-                self.transmit(from, to, at, message);
+                self.schedule_delivery(from, to, at, message);
             }
-            Delivery::Held => self.with_wire(|ring, _| ring.record_held(key)),
-            Delivery::Lost => self.with_wire(|ring, now| ring.record_dropped(key, now, "lost on the link")),
+            LinkDelivery::Held => self.with_message_ring(|ring, _| ring.record_held(key)),
+            LinkDelivery::Lost => self.with_message_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
         }
     }
 
     /// Sends a message, which arrives at `not_before` at the earliest.
-    pub(super) fn transmit(&mut self, from: BrokerId, to: BrokerId, not_before: Instant, message: PeerMessage) {
+    pub(super) fn schedule_delivery(
+        &mut self,
+        from: BrokerId,
+        to: BrokerId,
+        not_before: Instant,
+        message: PeerMessage,
+    ) {
         let Some(target) = self.nodes.get(&to) else { return };
         let (power, incarnation) = (target.power, target.incarnation);
-        let key = wire_capture::peer_key(from, to, &message);
+        let key = wire_capture::peer_message_key(from, to, &message);
         let Some(arrival) = self.network.send(from, to, self.now, &mut self.rng) else {
-            return self.with_wire(|ring, now| ring.record_dropped(key, now, "link is cut"));
+            return self.with_message_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
         };
         let arrival = arrival.max(not_before);
-        self.with_wire(|ring, _| ring.set_arrival_time(key, arrival));
-        if power == PowerState::Off {
+        self.with_message_ring(|ring, _| ring.set_arrival_time(key, arrival));
+        if power == SimProcessState::Off {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
-            self.with_wire(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             return self.schedule(arrival, SimEvent::LinkDown { at: from, incarnation, peer: to });
         }
         self.schedule(arrival, SimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
     }
 
     /// Starts a broker's process.
-    pub fn start(&mut self, id: BrokerId) -> StepOutcome {
+    pub fn start_broker(&mut self, id: BrokerId) -> SimStepOutcome {
         let now = self.now;
         let incarnation_id = self.rng.uuid();
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.power != PowerState::Off {
-            return StepOutcome::default();
+        if node.power != SimProcessState::Off {
+            return SimStepOutcome::default();
         }
         node.incarnation += 1;
-        node.power = PowerState::On;
+        node.power = SimProcessState::On;
         node.short_runs = if now.since(node.started_at) < SHORT_UPTIME { node.short_runs + 1 } else { 0 };
         node.started_at = now;
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
         }
-        node.seqs = SequenceCounters { persist: 0, event: node.seqs.event };
+        node.seqs = BrokerSeqCounters { persist: 0, event: node.seqs.event };
         node.planned_wake = None;
         node.config.incarnation = incarnation_id;
         if node.disk.recover() {
@@ -585,9 +591,9 @@ impl World {
         match Broker::recover(node.config.clone(), cx) {
             Ok(broker) => node.broker = Some(broker),
             Err(error) => {
-                node.power = PowerState::Off;
+                node.power = SimProcessState::Off;
                 self.trace.add_line(now, format_args!("{id} cannot start: {error}"));
-                return StepOutcome::default();
+                return SimStepOutcome::default();
             }
         }
         node.disk.mark_opened();
@@ -605,30 +611,30 @@ impl World {
         let mut rng = self.rng.fork("new broker");
         let rack = Racks::least_used(self.nodes.values().map(|node| node.config.rack.as_ref()));
         let config = BrokerConfig { rack, ..broker_config(id, DirectoryId(rng.uuid()), rng.uuid(), voters, cluster) };
-        self.nodes.insert(id, SimNode::new(config, rng));
+        self.nodes.insert(id, SimBroker::new(config, rng));
         id
     }
 
     /// Removes a broker from the cluster, with its process and its disk.
     pub fn remove_broker(&mut self, id: BrokerId) {
-        self.kill(id);
+        self.kill_broker(id);
         self.nodes.remove(&id);
-        self.queue.retain(|_, event| !event.is_about(id));
-        self.links.reset(id);
+        self.queue.retain(|_, event| !event.involves_broker(id));
+        self.links.reset_broker(id);
     }
 
     /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is offline).
-    fn on_storage_failed(&mut self, id: BrokerId, reason: String) -> StepOutcome {
+    fn on_storage_failed(&mut self, id: BrokerId, reason: String) -> SimStepOutcome {
         let now = self.now;
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.power != PowerState::On {
-            return StepOutcome::default();
+        if node.power != SimProcessState::On {
+            return SimStepOutcome::default();
         }
         node.seqs.event += 1;
         let event = EventId { broker: id, seq: node.seqs.event };
         let kind = EventKind::StorageFailed { reason };
         let incarnation = node.incarnation;
-        self.execute_effects(id, incarnation, vec![Effect::Emit(Event { id: event, cause: None, at: now, kind })])
+        self.execute_effects(id, incarnation, vec![Effect::Emit(BrokerEvent { id: event, cause: None, at: now, kind })])
     }
 
     /// A broker's clock runs faster from now on, by so many parts in a million.
@@ -641,7 +647,7 @@ impl World {
         self.schedule_wake(id);
     }
 
-    fn record_crash(&mut self, outcome: CrashOutcome) {
+    fn record_crash(&mut self, outcome: DiskCrashOutcome) {
         if outcome.lost > 0 {
             *self.counts.entry("unsynced suffixes lost").or_default() += 1;
         }
@@ -661,15 +667,15 @@ impl World {
     }
 
     /// kill −9: the process ends, its peers' connections are reset, what was persisted stays.
-    pub fn kill(&mut self, id: BrokerId) {
-        self.power_down(id, |node, rng| node.disk.kill(rng));
+    pub fn kill_broker(&mut self, id: BrokerId) {
+        self.crash_broker(id, |node, rng| node.disk.kill(rng));
         self.reset_connections(id);
-        self.reset_clients(id);
+        self.reset_client_connections(id);
     }
 
     /// The machine loses power: no connection is reset, and unsynced writes can be lost.
     pub fn power_loss(&mut self, id: BrokerId) {
-        self.power_down(id, |node, rng| {
+        self.crash_broker(id, |node, rng| {
             node.power_losses += 1;
             node.has_lost_records |= node.disk.has_unsynced_data();
             node.disk.power_loss(rng)
@@ -677,8 +683,8 @@ impl World {
     }
 
     /// Replaces the disk: logs and directory id are new.
-    pub fn wipe(&mut self, id: BrokerId) {
-        self.kill(id);
+    pub fn wipe_disk(&mut self, id: BrokerId) {
+        self.kill_broker(id);
         let directory = DirectoryId(self.rng.uuid());
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.disk.wipe();
@@ -688,20 +694,20 @@ impl World {
     }
 
     /// Suspends the process.
-    pub fn suspend(&mut self, id: BrokerId) {
+    pub fn suspend_broker(&mut self, id: BrokerId) {
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.power == PowerState::On {
-            node.power = PowerState::Suspended;
+        if node.power == SimProcessState::On {
+            node.power = SimProcessState::Suspended;
         }
     }
 
     /// Resumes the process, which gets the events that waited.
-    pub fn resume(&mut self, id: BrokerId) {
+    pub fn resume_broker(&mut self, id: BrokerId) {
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.power != PowerState::Suspended {
+        if node.power != SimProcessState::Suspended {
             return;
         }
-        node.power = PowerState::On;
+        node.power = SimProcessState::On;
         node.planned_wake = None;
         for (_, event) in std::mem::take(&mut node.deferred) {
             self.schedule(self.now, event);
@@ -710,17 +716,17 @@ impl World {
     }
 
     /// A controlled shutdown: the broker first hands over its leadership.
-    pub fn stop(&mut self, id: BrokerId) -> StepOutcome {
+    pub fn stop_broker(&mut self, id: BrokerId) -> SimStepOutcome {
         let incarnation = self.nodes[&id].incarnation;
         self.step_broker(id, incarnation, Input::ControlledShutdown, "controlled shutdown")
     }
 
-    fn power_down(&mut self, id: BrokerId, disk: impl FnOnce(&mut SimNode, &mut Prng) -> CrashOutcome) {
+    fn crash_broker(&mut self, id: BrokerId, disk: impl FnOnce(&mut SimBroker, &mut Prng) -> DiskCrashOutcome) {
         let node = self.nodes.get_mut(&id).expect("a broker");
-        if node.power == PowerState::Off {
+        if node.power == SimProcessState::Off {
             return;
         }
-        node.power = PowerState::Off;
+        node.power = SimProcessState::Off;
         node.last_image = node.broker.take().map(|broker| Arc::clone(broker.image()));
         node.deferred.clear();
         node.planned_wake = None;
@@ -749,14 +755,14 @@ impl SimEvent {
             | SimEvent::LinkDown { at: broker, .. }
             | SimEvent::Disconnected { broker, .. } => Some(*broker),
             SimEvent::Request(sent) => Some(sent.broker()),
-            // A suspended process's disk continues; its answer waits with the rest.
+            // A suspended process's disk continues; its completion event waits with the rest.
             SimEvent::Persisted { broker, .. } | SimEvent::HasCapacity { broker, .. } => Some(*broker),
             _ => None,
         }
     }
 
-    /// Whether it is obsolete without a broker.
-    fn is_about(&self, id: BrokerId) -> bool {
+    /// Whether the event is obsolete once this broker is removed.
+    fn involves_broker(&self, id: BrokerId) -> bool {
         match self {
             SimEvent::Wake { broker, .. }
             | SimEvent::Persisted { broker, .. }

@@ -1,7 +1,7 @@
 //! The names of events in traces and in the summary of the simulator.
 
 use kafkarium_engine::observe::EventKind;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 
 /// Seeds set neither quotas nor ACLs: only commands cause this.
 const CLIENTS_LIMITED: &str = "clients limited";
@@ -9,8 +9,8 @@ const CLIENTS_LIMITED: &str = "clients limited";
 /// A message between brokers as traces name it.
 pub(super) fn message_name(message: &PeerMessage) -> &'static str {
     match &message.body {
-        PeerBody::Request(request) => request.api_name(),
-        PeerBody::Response(response) => response.api_name(),
+        PeerMessageBody::Request(request) => request.api_name(),
+        PeerMessageBody::Response(response) => response.api_name(),
     }
 }
 

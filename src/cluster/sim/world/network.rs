@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 /// One direction between two brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NetworkLink {
+pub struct SimLink {
     /// Messages are lost without an error.
     pub is_cut: bool,
     /// The least delay, in microseconds.
@@ -21,21 +21,21 @@ pub struct NetworkLink {
     last_arrival: Instant,
 }
 
-impl Default for NetworkLink {
-    fn default() -> NetworkLink {
-        NetworkLink { is_cut: false, delay_us_min: 50, delay_us_max: 500, tail_one_in: 50, last_arrival: Instant::ZERO }
+impl Default for SimLink {
+    fn default() -> SimLink {
+        SimLink { is_cut: false, delay_us_min: 50, delay_us_max: 500, tail_one_in: 50, last_arrival: Instant::ZERO }
     }
 }
 
 /// All links. Unused ones have the default values.
 #[derive(Debug, Clone, Default)]
 pub struct SimNetwork {
-    links: BTreeMap<(BrokerId, BrokerId), NetworkLink>,
+    links: BTreeMap<(BrokerId, BrokerId), SimLink>,
 }
 
 impl SimNetwork {
     /// A direction, to change it.
-    pub fn link_mut(&mut self, from: BrokerId, to: BrokerId) -> &mut NetworkLink {
+    pub fn link_mut(&mut self, from: BrokerId, to: BrokerId) -> &mut SimLink {
         self.links.entry((from, to)).or_default()
     }
 
@@ -66,9 +66,9 @@ impl SimNetwork {
     }
 
     /// Every direction with a fault.
-    pub fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &NetworkLink)> {
-        let like_new = NetworkLink::default();
-        let is_faulty = move |link: &NetworkLink| link.is_cut || link.delay_us_max != like_new.delay_us_max;
+    pub fn faulty_links(&self) -> impl Iterator<Item = ((BrokerId, BrokerId), &SimLink)> {
+        let default_link = SimLink::default();
+        let is_faulty = move |link: &SimLink| link.is_cut || link.delay_us_max != default_link.delay_us_max;
         self.links.iter().filter(move |(_, link)| is_faulty(link)).map(|(ends, link)| (*ends, link))
     }
 
@@ -81,7 +81,7 @@ impl SimNetwork {
     pub fn heal(&mut self) {
         for link in self.links.values_mut() {
             let last_arrival = link.last_arrival;
-            *link = NetworkLink { last_arrival, ..NetworkLink::default() };
+            *link = SimLink { last_arrival, ..SimLink::default() };
         }
     }
 }

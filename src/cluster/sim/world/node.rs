@@ -8,7 +8,7 @@ use crate::sim::world::disk::SimDisk;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, SequenceCounters};
+use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, RequestToken};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PowerState {
+pub enum SimProcessState {
     /// It runs.
     On,
     /// It is stopped (SIGSTOP), and does not know it.
@@ -28,13 +28,13 @@ pub enum PowerState {
     Off,
 }
 
-/// A broker with what belongs to it.
+/// A simulated broker: its configuration, state machine, disk and clocks.
 #[derive(Debug, Clone)]
-pub struct SimNode {
+pub struct SimBroker {
     /// Its configuration.
     pub config: BrokerConfig,
     /// Whether it runs.
-    pub power: PowerState,
+    pub power: SimProcessState,
     /// The state machine, while it has a process.
     pub broker: Option<Broker>,
     /// The metadata that its last process had applied, used while no broker runs.
@@ -51,7 +51,7 @@ pub struct SimNode {
     /// Whether it lost records since it last served clients: until it registers again, ISRs contain it without them.
     pub has_lost_records: bool,
     /// When it was killed together with all others, if every replica had all records then.
-    pub died_healthy_at: Option<Instant>,
+    pub killed_in_sync_at: Option<Instant>,
     /// How much longer than usual each write takes: a slow disk.
     pub write_delay: Duration,
     /// How far its wall clock is ahead, in milliseconds.
@@ -59,7 +59,7 @@ pub struct SimNode {
     /// Its clock: it may run faster or slower than the simulation's.
     pub(super) clock: DriftingClock,
     pub(super) rng: Prng,
-    pub(super) seqs: SequenceCounters,
+    pub(super) seqs: BrokerSeqCounters,
     pub(super) planned_wake: Option<Instant>,
     /// When the disk has finished its writes: a later write is never safe before an earlier one.
     pub(super) disk_busy_until: Instant,
@@ -79,13 +79,13 @@ pub(super) fn broker_config(
     BrokerConfig { broker, directory, incarnation, host, port, rack: None, initial_voters, cluster }
 }
 
-impl SimNode {
-    pub(super) fn new(config: BrokerConfig, rng: Prng) -> SimNode {
+impl SimBroker {
+    pub(super) fn new(config: BrokerConfig, rng: Prng) -> SimBroker {
         let mut disk = SimDisk::new();
         disk.set_dirs(config.cluster.log_dirs);
-        SimNode {
+        SimBroker {
             config,
-            power: PowerState::Off,
+            power: SimProcessState::Off,
             broker: None,
             last_image: None,
             disk,
@@ -94,12 +94,12 @@ impl SimNode {
             short_runs: 0,
             power_losses: 0,
             has_lost_records: false,
-            died_healthy_at: None,
+            killed_in_sync_at: None,
             write_delay: Duration::ZERO,
             skew_ms: 0,
             clock: DriftingClock::default(),
             rng,
-            seqs: SequenceCounters::default(),
+            seqs: BrokerSeqCounters::default(),
             planned_wake: None,
             disk_busy_until: Instant::ZERO,
             deferred: Vec::new(),

@@ -4,9 +4,9 @@
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
 use super::clients::ADMIN_CONNECTION;
-use super::{SimEvent, StepOutcome, World};
+use super::{SimEvent, SimStepOutcome, World};
 use kafkarium_engine::io::Input;
-use kafkarium_engine::quota::SIMULATED_NS;
+use kafkarium_engine::quota::SIMULATED_REQUEST_NS;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -15,28 +15,28 @@ use std::net::Ipv4Addr;
 
 /// The muted connections of a simulated cluster, and the connection rates of its brokers.
 #[derive(Debug, Clone, Default)]
-pub(super) struct QuotaState {
-    until: BTreeMap<ConnectionId, Instant>,
+pub(super) struct SimQuotaState {
+    muted_until: BTreeMap<ConnectionId, Instant>,
     /// All clients have the same address.
-    opened: BTreeMap<BrokerId, ConnectionQuotas>,
+    connection_quotas: BTreeMap<BrokerId, ConnectionQuotas>,
 }
 
 impl World {
     /// Delays all requests on a connection for some milliseconds, except those from outside the simulation.
-    pub(super) fn mute(&mut self, connection: ConnectionId, milliseconds: u64) {
+    pub(super) fn mute_connection(&mut self, connection: ConnectionId, milliseconds: u64) {
         if connection != ADMIN_CONNECTION {
-            let until = self.muted.until.entry(connection).or_default();
+            let until = self.quotas.muted_until.entry(connection).or_default();
             *until = self.now.plus_millis(milliseconds).max(*until);
         }
     }
 
     /// Until when a connection is muted; `None` if it is not.
     pub(super) fn muted_until(&mut self, connection: ConnectionId) -> Option<Instant> {
-        let until = *self.muted.until.get(&connection)?;
+        let until = *self.quotas.muted_until.get(&connection)?;
         if until > self.now {
             return Some(until);
         }
-        self.muted.until.remove(&connection);
+        self.quotas.muted_until.remove(&connection);
         None
     }
 
@@ -46,10 +46,10 @@ impl World {
         broker: BrokerId,
         incarnation: u32,
         connection: ConnectionId,
-    ) -> StepOutcome {
+    ) -> SimStepOutcome {
         if let Some(until) = self.muted_until(connection) {
             self.schedule(until, SimEvent::Disconnected { broker, incarnation, connection });
-            return StepOutcome::default();
+            return SimStepOutcome::default();
         }
         self.traffic.on_closed(connection);
         self.step_broker(broker, incarnation, Input::ConnectionClosed(connection), "a client is gone")
@@ -62,8 +62,8 @@ impl World {
         if quotas.is_empty() {
             return None;
         }
-        let opened = self.muted.opened.entry(id).or_default();
-        opened.open(quotas, windows, self.now, Ipv4Addr::LOCALHOST.into())
+        let opened = self.quotas.connection_quotas.entry(id).or_default();
+        opened.record_connection(quotas, windows, self.now, Ipv4Addr::LOCALHOST.into())
     }
 
     /// A broker has executed a request.
@@ -71,7 +71,7 @@ impl World {
         let Some(node) = self.nodes.get_mut(&id) else { return };
         let now = node.clock.local_time(self.now);
         if let Some(broker) = node.broker.as_mut().filter(|broker| broker.needs_request_times()) {
-            broker.record_request_time(now, connection, SIMULATED_NS);
+            broker.record_request_time(now, connection, SIMULATED_REQUEST_NS);
         }
     }
 }

@@ -5,7 +5,7 @@
 use super::World;
 use kafkarium_command::link_faults::Link;
 use kafkarium_engine::time::Instant;
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 
 /// A message that later messages overtake.
 #[derive(Debug, Clone)]
@@ -18,25 +18,25 @@ pub(super) struct ReorderedMessage {
 }
 
 impl World {
-    /// Notes a message that will be overtaken.
+    /// Records a message that will be overtaken.
     pub(super) fn record_overtaken(&mut self, link: Link, arrives_at: Instant, message: &PeerMessage) {
         let now = self.now;
         self.overtaken.retain(|earlier| earlier.arrives_at > now);
         self.overtaken.push(ReorderedMessage { link, arrives_at, message: message.clone(), is_overtaken: false });
     }
 
-    /// Notes a message that overtakes them, and may repeat the request of one.
+    /// Records a message that overtakes them, and may repeat the request of one.
     pub(super) fn record_overtaking(&mut self, link: Link, message: &PeerMessage) {
         let now = self.now;
         let (mut overtaken, mut duplicates) = (0, 0);
         for earlier in self.overtaken.iter_mut().filter(|earlier| earlier.link == link && earlier.arrives_at > now) {
             overtaken += u64::from(!std::mem::replace(&mut earlier.is_overtaken, true));
-            let is_request = matches!(message.body, PeerBody::Request(_));
+            let is_request = matches!(message.body, PeerMessageBody::Request(_));
             duplicates += u64::from(is_request && earlier.message.body == message.body);
         }
-        for (what, count) in [("messages overtaken", overtaken), ("requests asked twice", duplicates)] {
+        for (label, count) in [("messages overtaken", overtaken), ("requests asked twice", duplicates)] {
             if count > 0 {
-                *self.counts.entry(what).or_default() += count;
+                *self.counts.entry(label).or_default() += count;
             }
         }
     }

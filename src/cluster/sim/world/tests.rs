@@ -20,13 +20,13 @@ fn a_broker_whose_first_registration_is_lost_tries_the_next_controller_at_once()
     for seed in 0..20 {
         let mut world = World::new(seed, 3, Timing::Lab);
         let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
-        ids.iter().for_each(|id| _ = world.start(*id));
+        ids.iter().for_each(|id| _ = world.start_broker(*id));
         run_until_all_serve(&mut world);
         let is_controller = |id: &&BrokerId| world.nodes[*id].broker.as_ref().is_some_and(Broker::is_active_controller);
-        let controller = *ids.iter().find(is_controller).expect("somebody leads");
-        ids.iter().for_each(|id| world.kill(*id));
+        let controller = *ids.iter().find(is_controller).expect("there is a controller");
+        ids.iter().for_each(|id| world.kill_broker(*id));
         let before = world.now;
-        ids.iter().for_each(|id| _ = world.start(*id));
+        ids.iter().for_each(|id| _ = world.start_broker(*id));
         // Each first registers at the controller it knew.
         for id in ids.iter().filter(|id| **id != controller) {
             world.network.set_cut(*id, controller, true);

@@ -14,13 +14,13 @@ use std::io::Write as _;
 /// How many lines a report shows.
 const LAST_LINES: usize = 40;
 /// Odd and without a pattern: each bit of a line reaches many of the hash.
-const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
+const HASH_MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
 
 /// The hash of all trace lines of a run, and its last lines.
 #[derive(Debug, Clone)]
 pub struct SimTrace {
     hash: u64,
-    count: u64,
+    line_count: u64,
     last: VecDeque<String>,
     /// Whether each line is printed too.
     pub is_printed: bool,
@@ -31,31 +31,31 @@ pub struct SimTrace {
 impl Default for SimTrace {
     fn default() -> SimTrace {
         let last = VecDeque::with_capacity(LAST_LINES);
-        SimTrace { hash: 0xCBF2_9CE4_8422_2325, count: 0, last, is_printed: false, is_pipe_closed: false }
+        SimTrace { hash: 0xCBF2_9CE4_8422_2325, line_count: 0, last, is_printed: false, is_pipe_closed: false }
     }
 }
 
 impl SimTrace {
     /// Adds a line.
-    pub fn add_line(&mut self, now: Instant, what: fmt::Arguments) {
+    pub fn add_line(&mut self, now: Instant, text: fmt::Arguments) {
         let oldest = if self.last.len() == LAST_LINES { self.last.pop_front() } else { None };
         let mut line = oldest.unwrap_or_default();
         line.clear();
-        write!(line, "{now} {what}").expect("a string takes what is written");
+        write!(line, "{now} {text}").expect("a string takes what is written");
         for bytes in line.as_bytes().chunks(size_of::<u64>()) {
             let mut word = [0; size_of::<u64>()];
             word[..bytes.len()].copy_from_slice(bytes);
-            self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(MULTIPLIER);
+            self.hash = (self.hash.rotate_left(5) ^ u64::from_le_bytes(word)).wrapping_mul(HASH_MULTIPLIER);
         }
         if self.is_printed && !self.is_pipe_closed {
             self.is_pipe_closed = writeln!(escape::stdout(), "{line}").is_err();
         }
-        self.count += 1;
+        self.line_count += 1;
         self.last.push_back(line);
     }
 
     /// Adds the line of a broker's event, with the name and the fields that it has in JSON.
-    pub fn event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
+    pub fn add_event(&mut self, now: Instant, broker: BrokerId, kind: &EventKind) {
         // Most events are one of the first two, which are written without an allocation.
         match kind {
             EventKind::Appended { partition, leader_epoch, first, last, crc, .. } => self.add_line(
@@ -69,7 +69,7 @@ impl SimTrace {
                 );
             }
             kind => {
-                let (name, fields) = event_json::describe(kind, &|_| None);
+                let (name, fields) = event_json::name_and_fields(kind, &|_| None);
                 self.add_line(now, format_args!("{broker}   {name} {fields}"));
             }
         }
@@ -81,8 +81,8 @@ impl SimTrace {
     }
 
     /// How many lines there were.
-    pub fn count(&self) -> u64 {
-        self.count
+    pub fn line_count(&self) -> u64 {
+        self.line_count
     }
 
     pub fn last_lines(&self) -> impl Iterator<Item = &str> {

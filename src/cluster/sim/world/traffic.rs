@@ -7,9 +7,9 @@
 use super::{World, wall_time};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::client_counters::ClientCounters;
-use kafkarium_observer::observation::ClockReading;
-use kafkarium_observer::observation::client_traffic::ClientTraffic;
+use kafkarium_observer::client_counters::ClientTrafficCounters;
+use kafkarium_observer::observation::ClusterTime;
+use kafkarium_observer::observation::client_traffic::ObservedClients;
 use kafkarium_observer::view::ClockMode;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -19,22 +19,22 @@ const AGGREGATE_INTERVAL_MS: u64 = 100;
 
 /// Counts what the clients of a simulated cluster write and read.
 #[derive(Debug, Clone, Default)]
-pub(super) struct TrafficCounter {
-    tally: ClientCounters,
-    flows: ClientTraffic,
-    next: Instant,
+pub(super) struct SimTrafficCounter {
+    counters: ClientTrafficCounters,
+    flows: ObservedClients,
+    next_aggregate_at: Instant,
 }
 
-impl TrafficCounter {
+impl SimTrafficCounter {
     fn aggregate(&mut self, now: Instant) {
-        let moment = ClockReading { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ClockMode::default() };
-        self.flows.apply_counts(&self.tally.take_reports(now), |_| None, &moment);
-        self.next = now.plus_millis(AGGREGATE_INTERVAL_MS);
+        let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ClockMode::default() };
+        self.flows.apply_counts(&self.counters.take_reports(now), |_| None, &moment);
+        self.next_aggregate_at = now.plus_millis(AGGREGATE_INTERVAL_MS);
     }
 
     /// A connection was closed.
     pub(super) fn on_closed(&mut self, connection: ConnectionId) {
-        self.tally.on_connection_closed(connection);
+        self.counters.on_connection_closed(connection);
     }
 }
 
@@ -48,8 +48,8 @@ impl World {
         request: &Request,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.tally.on_request(key, header, request, broker.image(), self.now);
-        if self.now >= self.traffic.next {
+        self.traffic.counters.on_request(key, header, request, broker.image(), self.now);
+        if self.now >= self.traffic.next_aggregate_at {
             self.traffic.aggregate(self.now);
         }
     }
@@ -62,11 +62,11 @@ impl World {
         response: Option<&Response>,
     ) {
         let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
-        self.traffic.tally.on_response(key, response, broker.image(), self.now);
+        self.traffic.counters.on_response(key, response, broker.image(), self.now);
     }
 
     /// What clients write and read.
-    pub fn flows(&self) -> ClientTraffic {
+    pub fn client_traffic(&self) -> ObservedClients {
         let mut traffic = self.traffic.clone();
         traffic.aggregate(self.now);
         traffic.flows

@@ -4,103 +4,106 @@
 //!
 //! Commands for single messages change the plan of future deliveries; a message keeps its place on its connection.
 //!
-//! Not here: the ring buffer (`picture::messages`).
+//! Not here: the ring buffer (`observer::messages`).
 
-use super::clients::{InFlightRequest, correlation_id};
+use super::clients::{SimRequest, correlation_id};
 use super::{SimEvent, World};
 use crate::sim::clients::SimClientId;
 use kafkarium_command::{MessageCommand, values};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::messages::{MessageBody, MessageKey, MessageRing, MessageRole};
-use kafkarium_observer::view::{WireEnd, WireState};
+use kafkarium_observer::messages::{CapturedBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
+use kafkarium_observer::view::{MessageDelivery, MessageEndpoint};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 
 /// The key of a message between brokers.
-pub(super) fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> MessageKey {
-    let direction =
-        if matches!(message.body, PeerBody::Response(_)) { MessageRole::Response } else { MessageRole::Request };
-    MessageKey::Peer(from, to, message.correlation_id, direction)
+pub(super) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+    let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
+        RpcDirection::Response
+    } else {
+        RpcDirection::Request
+    };
+    InFlightMessageKey::Peer(from, to, message.correlation_id, direction)
 }
 
 /// The path of a message: messages on it keep their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum MessageStream {
+enum MessageChannel {
     Peers(BrokerId, BrokerId),
-    Client(ConnectionId, MessageRole),
+    Client(ConnectionId, RpcDirection),
 }
 
-impl MessageStream {
-    fn from_key(key: MessageKey) -> MessageStream {
+impl MessageChannel {
+    fn from_key(key: InFlightMessageKey) -> MessageChannel {
         match key {
-            MessageKey::Peer(from, to, ..) => MessageStream::Peers(from, to),
-            MessageKey::Client(connection, _, direction) => MessageStream::Client(connection, direction),
+            InFlightMessageKey::Peer(from, to, ..) => MessageChannel::Peers(from, to),
+            InFlightMessageKey::Client(connection, _, direction) => MessageChannel::Client(connection, direction),
         }
     }
 }
 
 /// The message that an event delivers.
-fn message_key(event: &SimEvent) -> Option<MessageKey> {
+fn message_key(event: &SimEvent) -> Option<InFlightMessageKey> {
     match event {
-        SimEvent::Deliver { from, to, message, .. } => Some(peer_key(*from, *to, message)),
+        SimEvent::Deliver { from, to, message, .. } => Some(peer_message_key(*from, *to, message)),
         SimEvent::Request(sent) => Some(sent.key()),
         SimEvent::Response { connection, attempt, response: Some(_), .. } => {
-            Some(MessageKey::Client(*connection, *attempt, MessageRole::Response))
+            Some(InFlightMessageKey::Client(*connection, *attempt, RpcDirection::Response))
         }
         _ => None,
     }
 }
 
 impl World {
-    /// Delivers, drops or delays a message that is under way. Returns the result as text.
+    /// Delivers, drops or delays a message that is in flight. Returns the result as text.
     ///
     /// # Errors
-    /// If it is not under way, with the reason.
+    /// If it is not in flight, with the reason.
     pub fn apply_message_command(&mut self, command: &MessageCommand) -> Result<String, String> {
         let (MessageCommand::Deliver { id } | MessageCommand::Drop { id } | MessageCommand::Delay { id, .. }) = command;
         let found = self.wire.as_ref().and_then(|ring| ring.find(*id));
         let (key, state) = found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
         let (api, route) = self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
         match state {
-            WireState::Delivered(_) => return Err(format!("{api} {route} has arrived already")),
-            WireState::Dropped(_, reason) => return Err(format!("{api} {route} never arrives: {reason}")),
-            WireState::Held => {
+            MessageDelivery::Delivered(_) => return Err(format!("{api} {route} has arrived already")),
+            MessageDelivery::Dropped(_, reason) => return Err(format!("{api} {route} never arrives: {reason}")),
+            MessageDelivery::Held => {
                 return Err(format!("the link holds {api} {route}: `link release` or `heal` lets it go"));
             }
-            WireState::InFlight(_) => {}
+            MessageDelivery::InFlight(_) => {}
         }
         let planned = self.queue.iter().find(|(_, event)| message_key(event) == Some(key)).map(|(planned, _)| *planned);
         let planned = planned.ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
-        let stream = MessageStream::from_key(key);
+        let stream = MessageChannel::from_key(key);
         Ok(match command {
             MessageCommand::Deliver { .. } => {
-                self.reschedule_in_stream(stream, |at| at <= planned, self.now);
+                self.reschedule_messages(stream, |at| at <= planned, self.now);
                 format!("{api} {route} arrives now.")
             }
             MessageCommand::Drop { .. } => {
                 self.queue.remove(&planned);
-                self.with_wire(|ring, now| ring.record_dropped(key, now, "dropped"));
+                self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
                 format!("{api} {route} is dropped.")
             }
             MessageCommand::Delay { by, .. } => {
                 let later = planned.0 + *by;
-                self.reschedule_in_stream(stream, |at| at >= planned && at.0 < later, later);
-                self.queue_behind(stream, later);
-                format!("{api} {route} arrives {} later.", values::duration_argument(*by))
+                self.reschedule_messages(stream, |at| at >= planned && at.0 < later, later);
+                self.delay_later_messages(stream, later);
+                format!("{api} {route} arrives {} later.", values::format_duration_arg(*by))
             }
         })
     }
 
     /// Moves messages of a stream to another time of arrival, in the same order.
-    fn reschedule_in_stream(
+    fn reschedule_messages(
         &mut self,
-        stream: MessageStream,
+        stream: MessageChannel,
         is_selected: impl Fn((Instant, u64)) -> bool,
         to: Instant,
     ) {
-        let in_stream = |event: &SimEvent| message_key(event).filter(|key| MessageStream::from_key(*key) == stream);
-        let selected: Vec<((Instant, u64), MessageKey)> = self
+        let in_stream = |event: &SimEvent| message_key(event).filter(|key| MessageChannel::from_key(*key) == stream);
+        let selected: Vec<((Instant, u64), InFlightMessageKey)> = self
             .queue
             .iter()
             .filter(|(planned, _)| is_selected(**planned))
@@ -109,15 +112,15 @@ impl World {
         for (planned, key) in selected {
             let event = self.queue.remove(&planned).expect("just seen");
             self.schedule(to, event);
-            self.with_wire(|ring, _| ring.set_arrival_time(key, to));
+            self.with_message_ring(|ring, _| ring.set_arrival_time(key, to));
         }
     }
 
     /// Later messages do not overtake delayed ones.
-    fn queue_behind(&mut self, stream: MessageStream, at: Instant) {
+    fn delay_later_messages(&mut self, stream: MessageChannel, at: Instant) {
         match stream {
-            MessageStream::Peers(from, to) => self.links.queue_behind((from, to), at),
-            MessageStream::Client(connection, _) => {
+            MessageChannel::Peers(from, to) => self.links.delay_later_messages((from, to), at),
+            MessageChannel::Client(connection, _) => {
                 let open = self.clients.values_mut().find_map(|client| {
                     let route = client.connections.key_of(connection)?;
                     client.connections.connection(route)
@@ -130,7 +133,7 @@ impl World {
     }
 
     /// Calls `record` with the ring of captured messages, if there is one.
-    pub(super) fn with_wire<R>(&mut self, record: impl FnOnce(&mut MessageRing, Instant) -> R) {
+    pub(super) fn with_message_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
         let now = self.now;
         if let Some(ring) = self.wire.as_mut() {
             record(ring, now);
@@ -138,25 +141,33 @@ impl World {
     }
 
     /// A broker sends another a message.
-    pub(super) fn record_peer_sent(&mut self, from: BrokerId, to: BrokerId, message: &PeerMessage) -> MessageKey {
-        let key = peer_key(from, to, message);
-        let body = || MessageBody::Peer(message.clone());
-        self.with_wire(|ring, now| ring.record_sent(now, key, WireEnd::Broker(from), WireEnd::Broker(to), body()));
+    pub(super) fn record_peer_sent(
+        &mut self,
+        from: BrokerId,
+        to: BrokerId,
+        message: &PeerMessage,
+    ) -> InFlightMessageKey {
+        let key = peer_message_key(from, to, message);
+        let body = || CapturedBody::Peer(message.clone());
+        self.with_message_ring(|ring, now| {
+            ring.record_sent(now, key, MessageEndpoint::Broker(from), MessageEndpoint::Broker(to), body())
+        });
         key
     }
 
     /// A message arrives at a broker, unless that has restarted since.
-    pub(super) fn record_peer_arrived(&mut self, key: MessageKey, to: BrokerId, incarnation: u32) {
-        let is_there = self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
-        self.with_wire(|ring, now| match is_there {
+    pub(super) fn record_peer_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
+        let is_running =
+            self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
+        self.with_message_ring(|ring, now| match is_running {
             true => ring.record_delivered(key, now),
             false => ring.record_dropped(key, now, "connection reset"),
         });
     }
 
-    fn client_end(&self, client: SimClientId, name: Option<&str>) -> WireEnd {
+    fn client_endpoint(&self, client: SimClientId, name: Option<&str>) -> MessageEndpoint {
         let name = name.or_else(|| self.clients.get(&client).and_then(|client| client.client_id()));
-        WireEnd::Client(match name {
+        MessageEndpoint::Client(match name {
             Some(name) => name.into(),
             None if client.0 == u32::MAX => "admin".into(),
             None => format!("client {}", client.0).into(),
@@ -164,15 +175,21 @@ impl World {
     }
 
     /// A client sends a request, which arrives at a moment, or waits on a stopped link.
-    pub(super) fn record_request_sent(&mut self, name: Option<&str>, sent: &InFlightRequest, arrives: Option<Instant>) {
+    pub(super) fn record_request_sent(&mut self, name: Option<&str>, sent: &SimRequest, arrives: Option<Instant>) {
         if self.wire.is_none() {
             return;
         }
-        let (client, broker, key, header, request) = sent.wire_parts();
-        let from = self.client_end(client, name);
+        let (client, broker, key, header, request) = sent.capture_fields();
+        let from = self.client_endpoint(client, name);
         let header = RequestHeader { client_id: name.map(str::to_owned), ..header };
-        self.with_wire(|ring, now| {
-            ring.record_sent(now, key, from, WireEnd::Broker(broker), MessageBody::Request(header, request.clone()));
+        self.with_message_ring(|ring, now| {
+            ring.record_sent(
+                now,
+                key,
+                from,
+                MessageEndpoint::Broker(broker),
+                CapturedBody::Request(header, request.clone()),
+            );
             match arrives {
                 Some(at) => ring.set_arrival_time(key, at),
                 None => ring.record_held(key),
@@ -187,13 +204,13 @@ impl World {
         broker: BrokerId,
         header: &RequestHeader,
         response: &Response,
-    ) -> MessageKey {
-        let key = MessageKey::Client(connection, attempt, MessageRole::Response);
+    ) -> InFlightMessageKey {
+        let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
         if self.wire.is_some() {
-            let to = self.client_end(client, None);
+            let to = self.client_endpoint(client, None);
             let header = RequestHeader { correlation_id: correlation_id(attempt), ..header.clone() };
-            let body = MessageBody::Response(header, response.clone());
-            self.with_wire(|ring, now| ring.record_sent(now, key, WireEnd::Broker(broker), to, body));
+            let body = CapturedBody::Response(header, response.clone());
+            self.with_message_ring(|ring, now| ring.record_sent(now, key, MessageEndpoint::Broker(broker), to, body));
         }
         key
     }

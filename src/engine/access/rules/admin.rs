@@ -1,6 +1,6 @@
 //! Rules of requests that change or describe topics and configurations.
 
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -19,12 +19,12 @@ const GROUP: i8 = 32;
 impl AuthorizationRule for m::CreateTopicsRequest {
     type Response = m::CreateTopicsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if rights.allows_cluster(Create) {
-            return Authorization::Allowed;
+            return AuthzResult::Allowed;
         }
         let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Create, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+        AuthzResult::allow_except(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatableTopicResult::default()
                     .with_name(topic.name)
@@ -54,9 +54,9 @@ impl AuthorizationRule for m::CreateTopicsRequest {
 impl AuthorizationRule for m::DeleteTopicsRequest {
     type Response = m::DeleteTopicsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if rights.allows_cluster(Delete) {
-            return Authorization::Allowed;
+            return AuthzResult::Allowed;
         }
         // The controller may know a topic that this broker does not know, so only a topic with the right is forwarded.
         let authorization_error = |name: &str| match rights.allows_topic(Describe, name) {
@@ -85,7 +85,7 @@ impl AuthorizationRule for m::DeleteTopicsRequest {
             results.push(entry.with_topic_id(topic.topic_id));
             false
         });
-        Authorization::allow_except(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
+        AuthzResult::allow_except(results, |results| m::DeleteTopicsResponse::default().with_responses(results))
     }
 
     fn merge_denied(response: &mut m::DeleteTopicsResponse, refused: m::DeleteTopicsResponse) {
@@ -96,9 +96,9 @@ impl AuthorizationRule for m::DeleteTopicsRequest {
 impl AuthorizationRule for m::CreatePartitionsRequest {
     type Response = m::CreatePartitionsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Alter, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+        AuthzResult::allow_except(refused, |refused| {
             let topics = refused.into_iter().map(|topic| {
                 CreatePartitionsTopicResult::default().with_name(topic.name).with_error_code(TOPIC_AUTH_FAILED)
             });
@@ -113,12 +113,12 @@ impl AuthorizationRule for m::CreatePartitionsRequest {
 
 /// The error if a client lacks a right on a resource with a configuration; `None` if it has it.
 fn authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name: &str) -> Option<ErrorCode> {
-    let (may, error) = match kind {
+    let (is_allowed, error) = match kind {
         TOPIC => (rights.allows_topic(operation, name), ErrorCode::TopicAuthorizationFailed),
         GROUP => (rights.allows_group(operation, name), ErrorCode::GroupAuthorizationFailed),
         _ => (rights.allows_cluster(operation), ErrorCode::ClusterAuthorizationFailed),
     };
-    (!may).then_some(error)
+    (!is_allowed).then_some(error)
 }
 
 /// Requests about the configurations of resources, with a result for each.
@@ -127,7 +127,7 @@ macro_rules! impl_config_rules {
         $(impl AuthorizationRule for m::$request {
             type Response = m::$response;
 
-            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
                 let mut responses = Vec::new();
                 self.resources.retain(|resource| {
                     let (kind, name) = (resource.resource_type, &resource.resource_name);
@@ -136,7 +136,7 @@ macro_rules! impl_config_rules {
                     responses.push(answer.with_error_code(error.code()).with_error_message(None));
                     false
                 });
-                Authorization::allow_except(responses, |responses| {
+                AuthzResult::allow_except(responses, |responses| {
                     let mut response = m::$response::default();
                     response.$field = responses;
                     response

@@ -1,10 +1,10 @@
 //! Rules of requests about the complete cluster, and of those that need no right.
 
 use super::topics::filter_cluster_operations;
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::api::{AdminApi, alter_replica_log_dirs, describe_acls};
+use crate::api::{AdminErrorResponse, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
@@ -18,8 +18,8 @@ macro_rules! impl_unrestricted_rules {
         $(impl AuthorizationRule for m::$request {
             type Response = m::$response;
 
-            fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
-                Authorization::Allowed
+            fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
+                AuthzResult::Allowed
             }
         })*
     };
@@ -43,9 +43,9 @@ macro_rules! impl_cluster_rules {
         $(impl AuthorizationRule for m::$request {
             type Response = m::$response;
 
-            fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> Authorization {
+            fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> AuthzResult {
                 let allows = authorizer.allows_cluster($operation);
-                Authorization::allow_if(allows, || self.error_response(version, ErrorCode::ClusterAuthorizationFailed))
+                AuthzResult::allow_if(allows, || self.error_response(version, ErrorCode::ClusterAuthorizationFailed))
             }
         })*
     };
@@ -68,18 +68,18 @@ impl_cluster_rules! {
 impl AuthorizationRule for m::DescribeAclsRequest {
     type Response = m::DescribeAclsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied =
             || describe_acls::error_response(ErrorCode::ClusterAuthorizationFailed, "Cluster authorization failed.");
-        Authorization::allow_if(rights.allows_cluster(Describe), denied)
+        AuthzResult::allow_if(rights.allows_cluster(Describe), denied)
     }
 }
 
 impl AuthorizationRule for m::DescribeUserScramCredentialsRequest {
     type Response = m::DescribeUserScramCredentialsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::allow_if(rights.allows_cluster(Describe), || {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::allow_if(rights.allows_cluster(Describe), || {
             m::DescribeUserScramCredentialsResponse::default()
                 .with_error_code(CLUSTER_AUTH_FAILED)
                 .with_error_message(None)
@@ -90,8 +90,8 @@ impl AuthorizationRule for m::DescribeUserScramCredentialsRequest {
 impl AuthorizationRule for m::DescribeClientQuotasRequest {
     type Response = m::DescribeClientQuotasResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::allow_if(rights.allows_cluster(DescribeConfigs), || {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::allow_if(rights.allows_cluster(DescribeConfigs), || {
             let denied = m::DescribeClientQuotasResponse::default().with_error_code(CLUSTER_AUTH_FAILED);
             denied.with_error_message(None).with_entries(None)
         })
@@ -101,35 +101,37 @@ impl AuthorizationRule for m::DescribeClientQuotasRequest {
 impl AuthorizationRule for m::AlterReplicaLogDirsRequest {
     type Response = m::AlterReplicaLogDirsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let denied = || alter_replica_log_dirs::build_response(self, |_, _, _| ErrorCode::ClusterAuthorizationFailed);
-        Authorization::allow_if(rights.allows_cluster(Alter), denied)
+        AuthzResult::allow_if(rights.allows_cluster(Alter), denied)
     }
 }
 
 impl AuthorizationRule for m::DescribeLogDirsRequest {
     type Response = m::DescribeLogDirsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let may = rights.allows_cluster(Describe);
-        Authorization::allow_if(may, || m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let is_allowed = rights.allows_cluster(Describe);
+        AuthzResult::allow_if(is_allowed, || m::DescribeLogDirsResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
     }
 }
 
 impl AuthorizationRule for m::ListConfigResourcesRequest {
     type Response = m::ListConfigResourcesResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let may = rights.allows_cluster(DescribeConfigs);
-        Authorization::allow_if(may, || m::ListConfigResourcesResponse::default().with_error_code(CLUSTER_AUTH_FAILED))
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let is_allowed = rights.allows_cluster(DescribeConfigs);
+        AuthzResult::allow_if(is_allowed, || {
+            m::ListConfigResourcesResponse::default().with_error_code(CLUSTER_AUTH_FAILED)
+        })
     }
 }
 
 impl AuthorizationRule for m::DescribeClusterRequest {
     type Response = m::DescribeClusterResponse;
 
-    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::Allowed
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::Allowed
     }
 
     fn filter_response(response: &mut m::DescribeClusterResponse, rights: &Authorizer, _version: i16) {
@@ -140,7 +142,7 @@ impl AuthorizationRule for m::DescribeClusterRequest {
 impl AuthorizationRule for m::FindCoordinatorRequest {
     type Response = m::FindCoordinatorResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let kind = if version >= 1 { self.key_type } else { GROUP_KEY };
         let denied = |key: &str| match kind {
             GROUP_KEY => (!rights.allows_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed),
@@ -152,9 +154,9 @@ impl AuthorizationRule for m::FindCoordinatorRequest {
         };
         let no_node = m::BrokerId(-1);
         if version < BATCHED_KEYS_FROM {
-            let Some(error) = denied(&self.key) else { return Authorization::Allowed };
+            let Some(error) = denied(&self.key) else { return AuthzResult::Allowed };
             let response = m::FindCoordinatorResponse::default().with_error_code(error.code()).with_node_id(no_node);
-            return Authorization::Denied(response.with_port(-1).with_error_message(None).into());
+            return AuthzResult::Denied(response.with_port(-1).with_error_message(None).into());
         }
         let mut results = Vec::new();
         remove_denied(&mut self.coordinator_keys, |key| {
@@ -165,7 +167,7 @@ impl AuthorizationRule for m::FindCoordinatorRequest {
             }));
             error.is_some()
         });
-        Authorization::allow_except(results, |results| m::FindCoordinatorResponse::default().with_coordinators(results))
+        AuthzResult::allow_except(results, |results| m::FindCoordinatorResponse::default().with_coordinators(results))
     }
 
     fn merge_denied(response: &mut m::FindCoordinatorResponse, refused: m::FindCoordinatorResponse) {

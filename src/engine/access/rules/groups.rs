@@ -1,6 +1,6 @@
 //! Rules of requests about groups and their offsets.
 
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
@@ -44,9 +44,9 @@ macro_rules! impl_member_rules {
         $(impl AuthorizationRule for $request {
             type Response = $response;
 
-            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
                 let allows = authorizer.allows_group(Read, &self.group_id);
-                Authorization::allow_if(allows, || $response::default().with_error_code(GROUP_AUTH_FAILED))
+                AuthzResult::allow_if(allows, || $response::default().with_error_code(GROUP_AUTH_FAILED))
             }
         })*
     };
@@ -60,8 +60,8 @@ impl_member_rules! {
 impl AuthorizationRule for JoinGroupRequest {
     type Response = JoinGroupResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
-        Authorization::allow_if(rights.allows_group(Read, &self.group_id), || {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
+        AuthzResult::allow_if(rights.allows_group(Read, &self.group_id), || {
             let protocol = (version < NULL_PROTOCOL_FROM).then(StrBytes::default);
             JoinGroupResponse::default().with_error_code(GROUP_AUTH_FAILED).with_protocol_name(protocol)
         })
@@ -72,13 +72,13 @@ impl AuthorizationRule for ConsumerGroupHeartbeatRequest {
     type Response = ConsumerGroupHeartbeatResponse;
 
     /// Also checks the topics that the member subscribes to by name.
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response = |error| move || ConsumerGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
-            return Authorization::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
         let mut topics = self.subscribed_topic_names.iter().flatten();
-        Authorization::allow_if(
+        AuthzResult::allow_if(
             topics.all(|topic| rights.allows_topic(Describe, topic)),
             error_response(TOPIC_AUTH_FAILED),
         )
@@ -89,18 +89,18 @@ impl AuthorizationRule for StreamsGroupHeartbeatRequest {
     type Response = StreamsGroupHeartbeatResponse;
 
     /// Also checks the topics of the request's topology. The coordinator checks those of the group's topology.
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response = |error_code| move || StreamsGroupHeartbeatResponse { error_code, ..Default::default() };
         if !rights.allows_group(Read, &self.group_id) {
-            return Authorization::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
-        let Some(topology) = &self.topology else { return Authorization::Allowed };
+        let Some(topology) = &self.topology else { return AuthzResult::Allowed };
         // Before the rights, as in Kafka: no right makes such a topology valid.
         if let Err(invalid) = check_topic_names(topology) {
-            return Authorization::Denied(streams_error_response(&invalid).into());
+            return AuthzResult::Denied(streams_error_response(&invalid).into());
         }
         let mut topics = topic_names(topology);
-        Authorization::allow_if(
+        AuthzResult::allow_if(
             topics.all(|topic| rights.allows_topic(Describe, topic)),
             error_response(TOPIC_AUTH_FAILED),
         )
@@ -110,16 +110,16 @@ impl AuthorizationRule for StreamsGroupHeartbeatRequest {
 impl AuthorizationRule for StreamsGroupDescribeRequest {
     type Response = StreamsGroupDescribeResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
-        Authorization::allow_except(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+        AuthzResult::allow_except(denied, |denied| {
             let group = |group_id| DescribedStreamsGroup {
                 group_id,
                 error_code: GROUP_AUTH_FAILED,
                 authorized_operations: OPERATIONS_OMITTED,
                 ..Default::default()
             };
-            StreamsGroupDescribeResponse { groups: refused.into_iter().map(group).collect(), ..Default::default() }
+            StreamsGroupDescribeResponse { groups: denied.into_iter().map(group).collect(), ..Default::default() }
         })
     }
 
@@ -148,19 +148,19 @@ impl AuthorizationRule for StreamsGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut StreamsGroupDescribeResponse, refused: StreamsGroupDescribeResponse) {
-        response.groups.extend(refused.groups);
+    fn merge_denied(response: &mut StreamsGroupDescribeResponse, denied: StreamsGroupDescribeResponse) {
+        response.groups.extend(denied.groups);
     }
 }
 
 impl AuthorizationRule for DescribeGroupsRequest {
     type Response = DescribeGroupsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.groups, |id| !rights.allows_group(Describe, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.groups, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| DescribedGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        Authorization::allow_except(refused, |refused| {
-            DescribeGroupsResponse::default().with_groups(refused.into_iter().map(group).collect())
+        AuthzResult::allow_except(denied, |denied| {
+            DescribeGroupsResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
 
@@ -171,20 +171,20 @@ impl AuthorizationRule for DescribeGroupsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeGroupsResponse, refused: DescribeGroupsResponse) {
-        response.groups.extend(refused.groups);
+    fn merge_denied(response: &mut DescribeGroupsResponse, denied: DescribeGroupsResponse) {
+        response.groups.extend(denied.groups);
     }
 }
 
 impl AuthorizationRule for ConsumerGroupDescribeRequest {
     type Response = ConsumerGroupDescribeResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group =
             |id: GroupId| DescribedConsumerGroup::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        Authorization::allow_except(refused, |refused| {
-            ConsumerGroupDescribeResponse::default().with_groups(refused.into_iter().map(group).collect())
+        AuthzResult::allow_except(denied, |denied| {
+            ConsumerGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
 
@@ -210,16 +210,16 @@ impl AuthorizationRule for ConsumerGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut ConsumerGroupDescribeResponse, refused: ConsumerGroupDescribeResponse) {
-        response.groups.extend(refused.groups);
+    fn merge_denied(response: &mut ConsumerGroupDescribeResponse, denied: ConsumerGroupDescribeResponse) {
+        response.groups.extend(denied.groups);
     }
 }
 
 impl AuthorizationRule for ListGroupsRequest {
     type Response = ListGroupsResponse;
 
-    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::Allowed
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::Allowed
     }
 
     fn filter_response(response: &mut ListGroupsResponse, rights: &Authorizer, _version: i16) {
@@ -232,16 +232,16 @@ impl AuthorizationRule for ListGroupsRequest {
 impl AuthorizationRule for DeleteGroupsRequest {
     type Response = DeleteGroupsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.groups_names, |id| !rights.allows_group(Delete, id));
         let group = |id: GroupId| DeletableGroupResult::default().with_group_id(id).with_error_code(GROUP_AUTH_FAILED);
-        Authorization::allow_except(refused, |refused| {
-            DeleteGroupsResponse::default().with_results(refused.into_iter().map(group).collect())
+        AuthzResult::allow_except(denied, |denied| {
+            DeleteGroupsResponse::default().with_results(denied.into_iter().map(group).collect())
         })
     }
 
-    fn merge_denied(response: &mut DeleteGroupsResponse, refused: DeleteGroupsResponse) {
-        response.results.extend(refused.results);
+    fn merge_denied(response: &mut DeleteGroupsResponse, denied: DeleteGroupsResponse) {
+        response.results.extend(denied.results);
     }
 }
 
@@ -256,7 +256,7 @@ fn resolve_topic_name<'a>(rights: &Authorizer<'a>, has_ids: bool, name: &'a str)
 impl AuthorizationRule for OffsetCommitRequest {
     type Response = OffsetCommitResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let response = |topics: Vec<kafka_protocol::messages::offset_commit_request::OffsetCommitRequestTopic>,
                         error| {
             let partition =
@@ -269,28 +269,28 @@ impl AuthorizationRule for OffsetCommitRequest {
             OffsetCommitResponse::default().with_topics(topics.collect())
         };
         if !rights.allows_group(Read, &self.group_id) {
-            return Authorization::Denied(response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into());
+            return AuthzResult::Denied(response(std::mem::take(&mut self.topics), GROUP_AUTH_FAILED).into());
         }
-        let refused = remove_denied(&mut self.topics, |topic| {
+        let denied = remove_denied(&mut self.topics, |topic| {
             resolve_topic_name(rights, version >= TOPIC_IDS_FROM, &topic.name)
                 .is_some_and(|name| !rights.allows_topic(Read, name))
         });
         match self.topics.is_empty() {
             // Without a request to the coordinator (`handleOffsetCommitRequest`).
-            true => Authorization::Denied(response(refused, TOPIC_AUTH_FAILED).into()),
-            false => Authorization::allow_except(refused, |refused| response(refused, TOPIC_AUTH_FAILED)),
+            true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
+            false => AuthzResult::allow_except(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
         }
     }
 
-    fn merge_denied(response: &mut OffsetCommitResponse, refused: OffsetCommitResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut OffsetCommitResponse, denied: OffsetCommitResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for OffsetFetchRequest {
     type Response = OffsetFetchResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         if version < 8 {
             return authorize_single_group(self, rights, version);
         }
@@ -301,13 +301,13 @@ impl AuthorizationRule for OffsetFetchRequest {
                 results.push(response.with_error_code(GROUP_AUTH_FAILED));
                 return false;
             }
-            let refused = remove_denied_topics(rights, version >= TOPIC_IDS_FROM, group);
-            if !refused.is_empty() {
-                results.push(response.with_topics(refused));
+            let denied = remove_denied_topics(rights, version >= TOPIC_IDS_FROM, group);
+            if !denied.is_empty() {
+                results.push(response.with_topics(denied));
             }
             true
         });
-        Authorization::allow_except(results, |results| OffsetFetchResponse::default().with_groups(results))
+        AuthzResult::allow_except(results, |results| OffsetFetchResponse::default().with_groups(results))
     }
 
     /// For a request for all topics: returns only those that the client may describe.
@@ -323,9 +323,9 @@ impl AuthorizationRule for OffsetFetchRequest {
         }
     }
 
-    fn merge_denied(response: &mut OffsetFetchResponse, refused: OffsetFetchResponse) {
-        response.topics.extend(refused.topics);
-        for group in refused.groups {
+    fn merge_denied(response: &mut OffsetFetchResponse, denied: OffsetFetchResponse) {
+        response.topics.extend(denied.topics);
+        for group in denied.groups {
             match response.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
                 // A group with an error has no topics.
                 Some(existing) if existing.error_code == 0 => existing.topics.extend(group.topics),
@@ -342,7 +342,7 @@ fn remove_denied_topics(
     group: &mut OffsetFetchRequestGroup,
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(topics) = &mut group.topics else { return Vec::new() };
-    let refused = remove_denied(topics, |topic| {
+    let denied = remove_denied(topics, |topic| {
         resolve_topic_name(rights, has_ids, &topic.name).is_some_and(|name| !rights.allows_topic(Describe, name))
     });
     let partition = |index: &i32| {
@@ -355,11 +355,11 @@ fn remove_denied_topics(
         let partitions = topic.partition_indexes.iter().map(partition).collect();
         OffsetFetchResponseTopics::default().with_name(topic.name).with_partitions(partitions)
     };
-    refused.into_iter().map(topic).collect()
+    denied.into_iter().map(topic).collect()
 }
 
 /// Versions before 8 request one group. Before version 2 only partitions have errors.
-fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer, version: i16) -> Authorization {
+fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer, version: i16) -> AuthzResult {
     let topic = |name: TopicName, numbers: &[i32], error| {
         let partition = |index: &i32| {
             OffsetFetchResponsePartition::default()
@@ -380,13 +380,13 @@ fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer,
             }
             false => response.with_error_code(GROUP_AUTH_FAILED),
         };
-        return Authorization::Denied(response.into());
+        return AuthzResult::Denied(response.into());
     }
-    let Some(topics) = &mut request.topics else { return Authorization::Allowed };
-    let refused = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.name));
-    Authorization::allow_except(refused, |refused| {
+    let Some(topics) = &mut request.topics else { return AuthzResult::Allowed };
+    let denied = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.name));
+    AuthzResult::allow_except(denied, |denied| {
         let topics =
-            refused.into_iter().map(|requested| topic(requested.name, &requested.partition_indexes, TOPIC_AUTH_FAILED));
+            denied.into_iter().map(|requested| topic(requested.name, &requested.partition_indexes, TOPIC_AUTH_FAILED));
         OffsetFetchResponse::default().with_topics(topics.collect())
     })
 }
@@ -394,16 +394,16 @@ fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer,
 impl AuthorizationRule for OffsetDeleteRequest {
     type Response = OffsetDeleteResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if !rights.allows_group(Delete, &self.group_id) {
-            return Authorization::Denied(OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into());
+            return AuthzResult::Denied(OffsetDeleteResponse::default().with_error_code(GROUP_AUTH_FAILED).into());
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        AuthzResult::allow_except(denied, |denied| {
             let partition = |index| {
                 OffsetDeleteResponsePartition::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
             };
-            let topics = refused.into_iter().map(|topic| {
+            let topics = denied.into_iter().map(|topic| {
                 let partitions =
                     topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 OffsetDeleteResponseTopic::default().with_name(topic.name).with_partitions(partitions)
@@ -412,9 +412,9 @@ impl AuthorizationRule for OffsetDeleteRequest {
         })
     }
 
-    fn merge_denied(response: &mut OffsetDeleteResponse, refused: OffsetDeleteResponse) {
+    fn merge_denied(response: &mut OffsetDeleteResponse, denied: OffsetDeleteResponse) {
         if response.error_code == 0 {
-            response.topics.extend(refused.topics);
+            response.topics.extend(denied.topics);
         }
     }
 }

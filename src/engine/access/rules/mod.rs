@@ -45,7 +45,7 @@ mod shares;
 mod topics;
 mod transactions;
 
-use crate::access::acl::{AccessDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use crate::access::acl::{AclDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::access::denials::AccessDenial;
 use crate::access::login::ClientIdentity;
 use crate::config::ClusterConfig;
@@ -80,17 +80,17 @@ impl<'a> Authorizer<'a> {
 
     /// Whether it may perform an operation on a resource.
     pub fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
-        let verdict =
+        let decision =
             self.image.access.acls.authorize(&self.config.access, self.client.acl_subject(), operation, (on, name));
-        if !verdict.is_allowed() {
-            self.record_denial(operation, on, name, matches!(verdict, AccessDecision::Denied(_)));
+        if !decision.is_allowed() {
+            self.record_denial(operation, on, name, matches!(decision, AclDecision::Denied(_)));
         }
-        verdict.is_allowed()
+        decision.is_allowed()
     }
 
-    fn record_denial(&self, operation: Operation, resource: ResourceType, name: &str, is_denied: bool) {
+    fn record_denial(&self, operation: Operation, resource: ResourceType, name: &str, has_deny_acl: bool) {
         if let Some(last_denial) = self.last_denial {
-            last_denial.replace(Some(AccessDenial { operation, resource, name: name.to_owned(), is_denied }));
+            last_denial.replace(Some(AccessDenial { operation, resource, name: name.to_owned(), has_deny_acl }));
         }
     }
 
@@ -123,16 +123,16 @@ impl<'a> Authorizer<'a> {
     /// Whether it may perform an operation on at least one topic.
     pub fn allows_any_topic(&self, operation: Operation) -> bool {
         let on = ResourceType::Topic;
-        let may = self.image.access.acls.authorize_by_resource_type(
+        let is_allowed = self.image.access.acls.authorize_by_resource_type(
             &self.config.access,
             self.client.acl_subject(),
             operation,
             on,
         );
-        if !may {
+        if !is_allowed {
             self.record_denial(operation, on, WILDCARD, false);
         }
-        may
+        is_allowed
     }
 
     /// The allowed ones of some operations, as a bit field (`AuthHelper.authorizedOperations`).
@@ -149,7 +149,7 @@ impl<'a> Authorizer<'a> {
 }
 
 /// The result of authorizing a request.
-pub(crate) enum Authorization {
+pub(crate) enum AuthzResult {
     /// The request is allowed.
     Allowed,
     /// The rest of it is allowed; this response is joined later.
@@ -158,15 +158,15 @@ pub(crate) enum Authorization {
     Denied(Response),
 }
 
-impl Authorization {
+impl AuthzResult {
     /// Allows a request, or refuses it.
-    fn allow_if<A: Into<Response>>(may: bool, error_response: impl FnOnce() -> A) -> Authorization {
-        if may { Authorization::Allowed } else { Authorization::Denied(error_response().into()) }
+    fn allow_if<A: Into<Response>>(is_allowed: bool, error_response: impl FnOnce() -> A) -> AuthzResult {
+        if is_allowed { AuthzResult::Allowed } else { AuthzResult::Denied(error_response().into()) }
     }
 
     /// Allows a request without its refused parts.
-    fn allow_except<T, A: Into<Response>>(refused: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> Authorization {
-        if refused.is_empty() { Authorization::Allowed } else { Authorization::Partial(response(refused).into()) }
+    fn allow_except<T, A: Into<Response>>(denied: Vec<T>, response: impl FnOnce(Vec<T>) -> A) -> AuthzResult {
+        if denied.is_empty() { AuthzResult::Allowed } else { AuthzResult::Partial(response(denied).into()) }
     }
 }
 
@@ -175,7 +175,7 @@ pub(crate) trait AuthorizationRule {
     type Response;
 
     /// Removes the parts that the client has no right to, before the handler runs.
-    fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> Authorization;
+    fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> AuthzResult;
 
     /// Removes from the response what the client must not see.
     fn filter_response(_response: &mut Self::Response, _rights: &Authorizer, _version: i16) {}
@@ -187,7 +187,7 @@ pub(crate) trait AuthorizationRule {
 macro_rules! define_rules {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         /// Applies the rule of a request.
-        pub(crate) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> Authorization {
+        pub(crate) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> AuthzResult {
             match request { $(Request::$name(request) => AuthorizationRule::authorize(request, authorizer, version),)* }
         }
 
@@ -207,6 +207,6 @@ macro_rules! define_rules {
 for_each_api!(define_rules);
 
 /// Removes the refused items of a list and returns them.
-fn remove_denied<T>(list: &mut Vec<T>, is_refused: impl FnMut(&mut T) -> bool) -> Vec<T> {
-    list.extract_if(.., is_refused).collect()
+fn remove_denied<T>(list: &mut Vec<T>, is_denied: impl FnMut(&mut T) -> bool) -> Vec<T> {
+    list.extract_if(.., is_denied).collect()
 }

@@ -1,9 +1,9 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::access::acl::ResourceType;
-use crate::api::share_group_state::{ShareStateApi, error_response};
+use crate::api::share_group_state::{ShareStateApiRequest, error_response};
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
@@ -17,13 +17,13 @@ const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 impl AuthorizationRule for m::ShareGroupHeartbeatRequest {
     type Response = m::ShareGroupHeartbeatResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response = |error| move || m::ShareGroupHeartbeatResponse::default().with_error_code(error);
         if !rights.allows_group(Read, &self.group_id) {
-            return Authorization::allow_if(false, error_response(GROUP_AUTH_FAILED));
+            return AuthzResult::allow_if(false, error_response(GROUP_AUTH_FAILED));
         }
         let mut topics = self.subscribed_topic_names.iter().flatten();
-        Authorization::allow_if(
+        AuthzResult::allow_if(
             topics.all(|topic| rights.allows_topic(Describe, topic)),
             error_response(TOPIC_AUTH_FAILED),
         )
@@ -33,15 +33,15 @@ impl AuthorizationRule for m::ShareGroupHeartbeatRequest {
 impl AuthorizationRule for m::ShareGroupDescribeRequest {
     type Response = m::ShareGroupDescribeResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.group_ids, |id| !rights.allows_group(Describe, id));
         let group = |id: GroupId| {
             m::share_group_describe_response::DescribedGroup::default()
                 .with_group_id(id)
                 .with_error_code(GROUP_AUTH_FAILED)
         };
-        Authorization::allow_except(refused, |refused| {
-            m::ShareGroupDescribeResponse::default().with_groups(refused.into_iter().map(group).collect())
+        AuthzResult::allow_except(denied, |denied| {
+            m::ShareGroupDescribeResponse::default().with_groups(denied.into_iter().map(group).collect())
         })
     }
 
@@ -66,8 +66,8 @@ impl AuthorizationRule for m::ShareGroupDescribeRequest {
         }
     }
 
-    fn merge_denied(response: &mut m::ShareGroupDescribeResponse, refused: m::ShareGroupDescribeResponse) {
-        response.groups.extend(refused.groups);
+    fn merge_denied(response: &mut m::ShareGroupDescribeResponse, denied: m::ShareGroupDescribeResponse) {
+        response.groups.extend(denied.groups);
     }
 }
 
@@ -77,9 +77,9 @@ macro_rules! impl_session_rules {
         $(impl AuthorizationRule for m::$request {
             type Response = m::$response;
 
-            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
                 let allows = self.group_id.as_ref().is_none_or(|group| authorizer.allows_group(Read, group));
-                Authorization::allow_if(allows, || m::$response::default().with_error_code(GROUP_AUTH_FAILED))
+                AuthzResult::allow_if(allows, || m::$response::default().with_error_code(GROUP_AUTH_FAILED))
             }
         })*
     };
@@ -95,9 +95,9 @@ macro_rules! impl_inter_broker_rules {
         $(impl AuthorizationRule for m::$request {
             type Response = m::$response;
 
-            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> Authorization {
+            fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
                 let allows = authorizer.allows_cluster(ClusterAction);
-                Authorization::allow_if(allows, || error_response(Self::API, self.partition_requests(), ErrorCode::ClusterAuthorizationFailed))
+                AuthzResult::allow_if(allows, || error_response(Self::API, self.partition_requests(), ErrorCode::ClusterAuthorizationFailed))
             }
         })*
     };
@@ -113,7 +113,7 @@ impl_inter_broker_rules! {
 impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
     type Response = m::DescribeShareGroupOffsetsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::describe_share_group_offsets_response as response;
         let partition = |index: &i32| {
             response::DescribeShareGroupOffsetsResponsePartition::default()
@@ -130,9 +130,9 @@ impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
                 return false;
             }
             let Some(topics) = &mut group.topics else { return true };
-            let refused = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
-            if !refused.is_empty() {
-                let topics = refused.into_iter().map(|topic| {
+            let denied = remove_denied(topics, |topic| !rights.allows_topic(Describe, &topic.topic_name));
+            if !denied.is_empty() {
+                let topics = denied.into_iter().map(|topic| {
                     response::DescribeShareGroupOffsetsResponseTopic::default()
                         .with_partitions(topic.partitions.iter().map(partition).collect())
                         .with_topic_name(topic.topic_name)
@@ -141,7 +141,7 @@ impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
             }
             true
         });
-        Authorization::allow_except(results, |results| {
+        AuthzResult::allow_except(results, |results| {
             m::DescribeShareGroupOffsetsResponse::default().with_groups(results)
         })
     }
@@ -153,11 +153,8 @@ impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
         }
     }
 
-    fn merge_denied(
-        response: &mut m::DescribeShareGroupOffsetsResponse,
-        refused: m::DescribeShareGroupOffsetsResponse,
-    ) {
-        for group in refused.groups {
+    fn merge_denied(response: &mut m::DescribeShareGroupOffsetsResponse, denied: m::DescribeShareGroupOffsetsResponse) {
+        for group in denied.groups {
             match response.groups.iter_mut().find(|existing| existing.group_id == group.group_id) {
                 // A group with an error has no topics.
                 Some(existing) if existing.error_code == 0 => existing.topics.extend(group.topics),
@@ -171,14 +168,14 @@ impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
 impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
     type Response = m::AlterShareGroupOffsetsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::alter_share_group_offsets_response as wire_response;
         if !rights.allows_group(Read, &self.group_id) {
-            let refused = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
-            return Authorization::Denied(refused.into());
+            let denied = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            return AuthzResult::Denied(denied.into());
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
-        Authorization::allow_except(refused, |refused| {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        AuthzResult::allow_except(denied, |denied| {
             let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
                 let partition = |index| {
                     wire_response::AlterShareGroupOffsetsResponsePartition::default()
@@ -191,33 +188,33 @@ impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
                     .with_topic_name(topic.topic_name)
                     .with_partitions(partitions)
             };
-            m::AlterShareGroupOffsetsResponse::default().with_responses(refused.into_iter().map(topic).collect())
+            m::AlterShareGroupOffsetsResponse::default().with_responses(denied.into_iter().map(topic).collect())
         })
     }
 
-    fn merge_denied(response: &mut m::AlterShareGroupOffsetsResponse, refused: m::AlterShareGroupOffsetsResponse) {
-        response.responses.extend(refused.responses);
+    fn merge_denied(response: &mut m::AlterShareGroupOffsetsResponse, denied: m::AlterShareGroupOffsetsResponse) {
+        response.responses.extend(denied.responses);
     }
 }
 
 impl AuthorizationRule for m::DeleteShareGroupOffsetsRequest {
     type Response = m::DeleteShareGroupOffsetsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         use m::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as Topic;
         if !rights.allows_group(Delete, &self.group_id) {
-            let refused = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
-            return Authorization::Denied(refused.into());
+            let denied = m::DeleteShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
+            return AuthzResult::Denied(denied.into());
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
-        Authorization::allow_except(refused, |refused| {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.topic_name));
+        AuthzResult::allow_except(denied, |denied| {
             let topic = |name: TopicName| Topic::default().with_topic_name(name).with_error_code(TOPIC_AUTH_FAILED);
-            let topics = refused.into_iter().map(|requested| topic(requested.topic_name)).collect();
+            let topics = denied.into_iter().map(|requested| topic(requested.topic_name)).collect();
             m::DeleteShareGroupOffsetsResponse::default().with_responses(topics)
         })
     }
 
-    fn merge_denied(response: &mut m::DeleteShareGroupOffsetsResponse, refused: m::DeleteShareGroupOffsetsResponse) {
-        response.responses.extend(refused.responses);
+    fn merge_denied(response: &mut m::DeleteShareGroupOffsetsResponse, denied: m::DeleteShareGroupOffsetsResponse) {
+        response.responses.extend(denied.responses);
     }
 }

@@ -1,6 +1,6 @@
 //! Rules of requests about topics and their records.
 
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
 use crate::access::acl::{CLUSTER_NAME, ResourceType};
 use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
@@ -31,31 +31,31 @@ const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 impl AuthorizationRule for ProduceRequest {
     type Response = ProduceResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let mut records =
             self.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref());
         if records.any(is_transactional) {
             let id = self.transactional_id.as_ref();
             if !id.is_some_and(|id| rights.allows_transaction(Write, id)) {
                 let error = ErrorCode::TransactionalIdAuthorizationFailed;
-                return Authorization::Denied(
+                return AuthzResult::Denied(
                     produce_error_response(std::mem::take(&mut self.topic_data), |_| error).into(),
                 );
             }
         }
         // The request may wait behind a transaction's verification, and an unknown id may be known by then.
-        let refused = remove_denied(&mut self.topic_data, |topic| {
+        let denied = remove_denied(&mut self.topic_data, |topic| {
             rights.topic_name(&topic.name, topic.topic_id).is_none_or(|name| !rights.allows_topic(Write, name))
         });
         let error = |topic: &TopicProduceData| match rights.topic_name(&topic.name, topic.topic_id) {
             Some(_) => ErrorCode::TopicAuthorizationFailed,
             None => ErrorCode::UnknownTopicId,
         };
-        Authorization::allow_except(refused, |refused| produce_error_response(refused, error))
+        AuthzResult::allow_except(denied, |denied| produce_error_response(denied, error))
     }
 
-    fn merge_denied(response: &mut ProduceResponse, refused: ProduceResponse) {
-        response.responses.extend(refused.responses);
+    fn merge_denied(response: &mut ProduceResponse, denied: ProduceResponse) {
+        response.responses.extend(denied.responses);
     }
 }
 
@@ -91,21 +91,21 @@ impl AuthorizationRule for FetchRequest {
     type Response = FetchReply;
 
     /// A session sends its partitions only once, so each partition is checked when it is read.
-    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::Allowed
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::Allowed
     }
 }
 
 impl AuthorizationRule for ListOffsetsRequest {
     type Response = ListOffsetsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        AuthzResult::allow_except(denied, |denied| {
             let partition = |index| {
                 ListOffsetsPartitionResponse::default().with_partition_index(index).with_error_code(TOPIC_AUTH_FAILED)
             };
-            let topics = refused.into_iter().map(|topic| {
+            let topics = denied.into_iter().map(|topic| {
                 let partitions =
                     topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
@@ -114,21 +114,21 @@ impl AuthorizationRule for ListOffsetsRequest {
         })
     }
 
-    fn merge_denied(response: &mut ListOffsetsResponse, refused: ListOffsetsResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut ListOffsetsResponse, denied: ListOffsetsResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for MetadataRequest {
     type Response = MetadataResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         let Some(topics) = self.topics.as_mut().filter(|topics| !topics.is_empty()) else {
-            return Authorization::Allowed;
+            return AuthzResult::Allowed;
         };
         let creates = rights.config.auto_create_topics_enable && (version < 4 || self.allow_auto_topic_creation);
         let may_create_any = rights.allows_cluster(Create);
-        let refused = remove_denied(topics, |topic| {
+        let denied = remove_denied(topics, |topic| {
             let given = topic.name.as_ref().map_or("", |name| name.0.as_str());
             let Some(name) = rights.topic_name(given, topic.topic_id) else { return false };
             let may_create = || {
@@ -139,9 +139,9 @@ impl AuthorizationRule for MetadataRequest {
         });
         if topics.is_empty() && version == 0 {
             // In version 0 an empty list means all.
-            return Authorization::Denied(metadata_error_response(refused, version).into());
+            return AuthzResult::Denied(metadata_error_response(denied, version).into());
         }
-        Authorization::allow_except(refused, |refused| metadata_error_response(refused, version))
+        AuthzResult::allow_except(denied, |denied| metadata_error_response(denied, version))
     }
 
     /// A topic that the client may not describe looks as if it did not exist.
@@ -158,8 +158,8 @@ impl AuthorizationRule for MetadataRequest {
         filter_cluster_operations(&mut response.cluster_authorized_operations, rights);
     }
 
-    fn merge_denied(response: &mut MetadataResponse, refused: MetadataResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut MetadataResponse, denied: MetadataResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
@@ -189,7 +189,7 @@ fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> M
 impl AuthorizationRule for DescribeTopicPartitionsRequest {
     type Response = DescribeTopicPartitionsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if self.topics.is_empty() {
             // All topics means all visible ones, so that pages are full and their cursors reveal no others.
             let visible = rights.image.topic_ids.keys().filter(|name| rights.allows_topic(Describe, name));
@@ -197,22 +197,22 @@ impl AuthorizationRule for DescribeTopicPartitionsRequest {
                 |name: &String| TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.clone())));
             self.topics = visible.map(requested).collect();
             return match self.topics.is_empty() {
-                true => Authorization::Denied(DescribeTopicPartitionsResponse::default().into()),
-                false => Authorization::Allowed,
+                true => AuthzResult::Denied(DescribeTopicPartitionsResponse::default().into()),
+                false => AuthzResult::Allowed,
             };
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.name));
         let topic = |topic: TopicRequest| {
             DescribeTopicPartitionsResponseTopic::default()
                 .with_error_code(TOPIC_AUTH_FAILED)
                 .with_name(Some(topic.name))
         };
-        let response = |refused: Vec<TopicRequest>| {
-            DescribeTopicPartitionsResponse::default().with_topics(refused.into_iter().map(topic).collect())
+        let response = |denied: Vec<TopicRequest>| {
+            DescribeTopicPartitionsResponse::default().with_topics(denied.into_iter().map(topic).collect())
         };
         match self.topics.is_empty() {
-            true => Authorization::Denied(response(refused).into()),
-            false => Authorization::allow_except(refused, response),
+            true => AuthzResult::Denied(response(denied).into()),
+            false => AuthzResult::allow_except(denied, response),
         }
     }
 
@@ -225,24 +225,24 @@ impl AuthorizationRule for DescribeTopicPartitionsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeTopicPartitionsResponse, refused: DescribeTopicPartitionsResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DescribeTopicPartitionsResponse, denied: DescribeTopicPartitionsResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Delete, &topic.name));
+        AuthzResult::allow_except(denied, |denied| {
             let partition = |index| {
                 DeleteRecordsPartitionResult::default()
                     .with_partition_index(index)
                     .with_low_watermark(-1)
                     .with_error_code(TOPIC_AUTH_FAILED)
             };
-            let topics = refused.into_iter().map(|topic| {
+            let topics = denied.into_iter().map(|topic| {
                 let partitions =
                     topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
                 DeleteRecordsTopicResult::default().with_name(topic.name).with_partitions(partitions)
@@ -251,22 +251,22 @@ impl AuthorizationRule for DeleteRecordsRequest {
         })
     }
 
-    fn merge_denied(response: &mut DeleteRecordsResponse, refused: DeleteRecordsResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DeleteRecordsResponse, denied: DeleteRecordsResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for OffsetForLeaderEpochRequest {
     type Response = OffsetForLeaderEpochResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         if rights.allows_cluster(ClusterAction) {
-            return Authorization::Allowed;
+            return AuthzResult::Allowed;
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
-        Authorization::allow_except(refused, |refused| {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Describe, &topic.topic));
+        AuthzResult::allow_except(denied, |denied| {
             let partition = |index| EpochEndOffset::default().with_partition(index).with_error_code(TOPIC_AUTH_FAILED);
-            let topics = refused.into_iter().map(|topic| {
+            let topics = denied.into_iter().map(|topic| {
                 let partitions = topic.partitions.iter().map(|requested| partition(requested.partition)).collect();
                 OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
             });
@@ -274,24 +274,24 @@ impl AuthorizationRule for OffsetForLeaderEpochRequest {
         })
     }
 
-    fn merge_denied(response: &mut OffsetForLeaderEpochResponse, refused: OffsetForLeaderEpochResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut OffsetForLeaderEpochResponse, denied: OffsetForLeaderEpochResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for DescribeProducersRequest {
     type Response = DescribeProducersResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
-        Authorization::allow_except(refused, |refused| {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        AuthzResult::allow_except(denied, |denied| {
             let partition = |index: &i32| {
                 PartitionResponse::default()
                     .with_partition_index(*index)
                     .with_error_code(TOPIC_AUTH_FAILED)
                     .with_error_message(None)
             };
-            let topics = refused.into_iter().map(|topic| {
+            let topics = denied.into_iter().map(|topic| {
                 let partitions = topic.partition_indexes.iter().map(partition).collect();
                 TopicResponse::default().with_name(topic.name).with_partitions(partitions)
             });
@@ -299,7 +299,7 @@ impl AuthorizationRule for DescribeProducersRequest {
         })
     }
 
-    fn merge_denied(response: &mut DescribeProducersResponse, refused: DescribeProducersResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut DescribeProducersResponse, denied: DescribeProducersResponse) {
+        response.topics.extend(denied.topics);
     }
 }

@@ -1,6 +1,6 @@
 //! Rules of requests about producers and transactions.
 
-use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
+use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
@@ -34,36 +34,34 @@ const BROKERS_FROM: i16 = 4;
 impl AuthorizationRule for InitProducerIdRequest {
     type Response = InitProducerIdResponse;
 
-    /// Whoever may write to some topic may do so as an idempotent producer.
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    /// A client that may write to some topic may do so as an idempotent producer.
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let (may, error) = match &self.transactional_id {
             Some(id) => (rights.allows_transaction(Write, id), TXN_ID_AUTH_FAILED),
             None => (rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write), CLUSTER_AUTH_FAILED),
         };
-        Authorization::allow_if(may, || {
-            InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1)
-        })
+        AuthzResult::allow_if(may, || InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1))
     }
 }
 
 impl AuthorizationRule for AddPartitionsToTxnRequest {
     type Response = AddPartitionsToTxnResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
         if version >= BROKERS_FROM {
             let may = rights.allows_cluster(ClusterAction);
-            return Authorization::allow_if(may, || {
+            return AuthzResult::allow_if(may, || {
                 AddPartitionsToTxnResponse::default().with_error_code(CLUSTER_AUTH_FAILED)
             });
         }
         let topics = &self.v3_and_below_topics;
         if !rights.allows_transaction(Write, &self.v3_and_below_transactional_id) {
-            return Authorization::Denied(add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into());
+            return AuthzResult::Denied(add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into());
         }
         // One refused topic excludes all others.
         let may_write = |topic: &str| !is_internal(topic) && rights.allows_topic(Write, topic);
         let not_attempted = ErrorCode::OperationNotAttempted.code();
-        Authorization::allow_if(topics.iter().all(|topic| may_write(&topic.name)), || {
+        AuthzResult::allow_if(topics.iter().all(|topic| may_write(&topic.name)), || {
             add_partitions_error_response(
                 topics,
                 |topic| if may_write(topic) { not_attempted } else { TOPIC_AUTH_FAILED },
@@ -91,13 +89,11 @@ fn add_partitions_error_response(
 impl AuthorizationRule for AddOffsetsToTxnRequest {
     type Response = AddOffsetsToTxnResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response = |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
         match rights.allows_transaction(Write, &self.transactional_id) {
-            true => {
-                Authorization::allow_if(rights.allows_group(Read, &self.group_id), error_response(GROUP_AUTH_FAILED))
-            }
-            false => Authorization::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
+            true => AuthzResult::allow_if(rights.allows_group(Read, &self.group_id), error_response(GROUP_AUTH_FAILED)),
+            false => AuthzResult::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
         }
     }
 }
@@ -105,16 +101,16 @@ impl AuthorizationRule for AddOffsetsToTxnRequest {
 impl AuthorizationRule for EndTxnRequest {
     type Response = EndTxnResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let may = rights.allows_transaction(Write, &self.transactional_id);
-        Authorization::allow_if(may, || EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED))
+        AuthzResult::allow_if(may, || EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED))
     }
 }
 
 impl AuthorizationRule for WriteTxnMarkersRequest {
     type Response = WriteTxnMarkersResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let marker = |marker: &WritableTxnMarker| {
             let partition = |index: &i32| {
                 WritableTxnMarkerPartitionResult::default()
@@ -128,7 +124,7 @@ impl AuthorizationRule for WriteTxnMarkersRequest {
             WritableTxnMarkerResult::default().with_producer_id(marker.producer_id).with_topics(topics.collect())
         };
         let may = rights.allows_cluster(Alter) || rights.allows_cluster(ClusterAction);
-        Authorization::allow_if(may, || {
+        AuthzResult::allow_if(may, || {
             WriteTxnMarkersResponse::default().with_markers(self.markers.iter().map(marker).collect())
         })
     }
@@ -137,7 +133,7 @@ impl AuthorizationRule for WriteTxnMarkersRequest {
 impl AuthorizationRule for TxnOffsetCommitRequest {
     type Response = TxnOffsetCommitResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let response = |topics: Vec<TxnOffsetCommitRequestTopic>, error| {
             let partition =
                 |index| TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(error);
@@ -153,30 +149,30 @@ impl AuthorizationRule for TxnOffsetCommitRequest {
             false => Some(TXN_ID_AUTH_FAILED),
         };
         if let Some(error) = error {
-            return Authorization::Denied(response(std::mem::take(&mut self.topics), error).into());
+            return AuthzResult::Denied(response(std::mem::take(&mut self.topics), error).into());
         }
-        let refused = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
+        let denied = remove_denied(&mut self.topics, |topic| !rights.allows_topic(Read, &topic.name));
         match self.topics.is_empty() {
-            true => Authorization::Denied(response(refused, TOPIC_AUTH_FAILED).into()),
-            false => Authorization::allow_except(refused, |refused| response(refused, TOPIC_AUTH_FAILED)),
+            true => AuthzResult::Denied(response(denied, TOPIC_AUTH_FAILED).into()),
+            false => AuthzResult::allow_except(denied, |denied| response(denied, TOPIC_AUTH_FAILED)),
         }
     }
 
-    fn merge_denied(response: &mut TxnOffsetCommitResponse, refused: TxnOffsetCommitResponse) {
-        response.topics.extend(refused.topics);
+    fn merge_denied(response: &mut TxnOffsetCommitResponse, denied: TxnOffsetCommitResponse) {
+        response.topics.extend(denied.topics);
     }
 }
 
 impl AuthorizationRule for DescribeTransactionsRequest {
     type Response = DescribeTransactionsResponse;
 
-    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        let refused = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transaction(Describe, id));
+    fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
+        let denied = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transaction(Describe, id));
         let state = |id: TransactionalId| {
             TransactionState::default().with_transactional_id(id).with_error_code(TXN_ID_AUTH_FAILED)
         };
-        Authorization::allow_except(refused, |refused| {
-            DescribeTransactionsResponse::default().with_transaction_states(refused.into_iter().map(state).collect())
+        AuthzResult::allow_except(denied, |denied| {
+            DescribeTransactionsResponse::default().with_transaction_states(denied.into_iter().map(state).collect())
         })
     }
 
@@ -186,16 +182,16 @@ impl AuthorizationRule for DescribeTransactionsRequest {
         }
     }
 
-    fn merge_denied(response: &mut DescribeTransactionsResponse, refused: DescribeTransactionsResponse) {
-        response.transaction_states.extend(refused.transaction_states);
+    fn merge_denied(response: &mut DescribeTransactionsResponse, denied: DescribeTransactionsResponse) {
+        response.transaction_states.extend(denied.transaction_states);
     }
 }
 
 impl AuthorizationRule for ListTransactionsRequest {
     type Response = ListTransactionsResponse;
 
-    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> Authorization {
-        Authorization::Allowed
+    fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
+        AuthzResult::Allowed
     }
 
     fn filter_response(response: &mut ListTransactionsResponse, rights: &Authorizer, _version: i16) {

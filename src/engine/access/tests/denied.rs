@@ -145,7 +145,7 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
 
 #[test]
 fn every_api_has_a_request() {
-    let apis = versions().flat_map(|version| requests::all(Uuid::nil(), version)).map(|request| request.api());
+    let apis = versions().flat_map(|version| requests::all_requests(Uuid::nil(), version)).map(|request| request.api());
     assert_eq!(apis.collect::<BTreeSet<_>>().iter().copied().collect::<Vec<_>>(), ApiKey::ALL);
 }
 
@@ -158,7 +158,7 @@ fn a_client_without_rights_changes_nothing_and_learns_nothing() {
         let id = cluster.topic_id("orders");
         cluster.connect_as(7, "app");
         for version in versions() {
-            let named = requests::all(id, version).into_iter();
+            let named = requests::all_requests(id, version).into_iter();
             let named = named.map(|request| (!requests::required_rights(&request, version).is_empty(), request));
             let mut others = listing_requests(id, version);
             others.extend(
@@ -192,7 +192,7 @@ fn rights_on_groups_and_transactions_reveal_no_topic() {
             let response = cluster.as_admin(|cluster| cluster.request(version, request.clone()));
             assert!(!leaked_secrets(&request, &response, &TOPIC_SECRETS).is_empty(), "nothing to hide: {response:?}");
         }
-        for request in [listing_requests(id, version), requests::all(id, version)].concat() {
+        for request in [listing_requests(id, version), requests::all_requests(id, version)].concat() {
             let leaked = leaked_secrets(&request, &cluster.request(version, request.clone()), &TOPIC_SECRETS);
             if !leaked.is_empty() {
                 failures.push(format!("{} {version} reveals {leaked:?}", request.api().name()));
@@ -230,13 +230,13 @@ fn a_removed_right_ends_at_the_next_request() {
     cluster.connect_as(7, "app");
     let mut failures = Vec::new();
     for version in versions() {
-        for index in 0..requests::all(Uuid::nil(), version).len() {
+        for index in 0..requests::all_requests(Uuid::nil(), version).len() {
             // DeleteTopics succeeds with its right, so the topic's id changes.
             let current = |cluster: &mut Cluster| {
                 if cluster.broker().image().topic_by_name("orders").is_none() {
                     cluster.add_topic("orders");
                 }
-                requests::all(cluster.topic_id("orders"), version).swap_remove(index)
+                requests::all_requests(cluster.topic_id("orders"), version).swap_remove(index)
             };
             let required = requests::required_rights(&current(&mut cluster), version);
             for removed in required {

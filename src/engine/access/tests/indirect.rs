@@ -7,7 +7,7 @@ use crate::access::acl::Operation::{Create, Describe, Read};
 use crate::access::acl::ResourceType::{Group, Topic};
 use crate::access::acl::WILDCARD;
 use crate::access::login::ClientIdentity;
-use crate::access::rules::{self, Authorization, Authorizer};
+use crate::access::rules::{self, Authorizer, AuthzResult};
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
@@ -232,8 +232,8 @@ fn records_for_an_unknown_id_do_not_reach_the_handler() {
     let cluster = secured_cluster(|_| {});
     let (image, config) = (cluster.broker().image(), &cluster.broker().config().cluster);
     let authorizer = Authorizer { image, config, client: &ClientIdentity::anonymous(None), last_denial: None };
-    let mut request = requests::all(Uuid::max(), 13).swap_remove(0);
-    let Authorization::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {
+    let mut request = requests::all_requests(Uuid::max(), 13).swap_remove(0);
+    let AuthzResult::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {
         panic!("admitted")
     };
     assert_eq!(refused.responses[0].partition_responses[0].error_code, ErrorCode::UnknownTopicId.code());

@@ -16,7 +16,7 @@ mod requests;
 mod tokens;
 
 use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
+use crate::access::{ListenerAuth, SaslMechanism, SecuredConnection};
 use crate::config::ClusterConfig;
 use crate::group::tests::Cluster;
 use crate::io::Input;
@@ -44,16 +44,21 @@ pub(super) fn secured_cluster(change: impl FnOnce(&mut ClusterConfig)) -> Cluste
     })
 }
 
-fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<ConnectionInfo> {
+fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<SecuredConnection> {
     let host = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 7));
-    Arc::new(ConnectionInfo { listener: "SECURE".to_owned(), host, auth, certificate: certificate.map(str::to_owned) })
+    Arc::new(SecuredConnection {
+        listener: "SECURE".to_owned(),
+        host,
+        auth,
+        certificate: certificate.map(str::to_owned),
+    })
 }
 
 impl Cluster {
     /// Opens a connection, which the next requests use.
-    pub(super) fn connect(&mut self, number: u64, info: Arc<ConnectionInfo>) {
+    pub(super) fn connect(&mut self, number: u64, info: Arc<SecuredConnection>) {
         self.connection = ConnectionId(number);
-        self.input(1, Input::ConnectionOpened { connection: self.connection, arrival: info });
+        self.input(1, Input::ConnectionOpened { connection: self.connection, info });
     }
 
     /// Opens the connection of a client with a certificate for a user.
@@ -176,7 +181,7 @@ fn allow(operation: Operation, resource: ResourceType, name: &str) -> Acl {
     }
 }
 
-fn sasl_connection() -> Arc<ConnectionInfo> {
+fn sasl_connection() -> Arc<SecuredConnection> {
     connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256, SaslMechanism::Plain] }, None)
 }
 
@@ -263,7 +268,8 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
 }
 
 fn produce(topics: &[&str], acks: i16) -> Request {
-    let batch = kafkarium_protocol::records::BatchBuilder::new().value(1, b"v").build().expect("a batch").to_bytes();
+    let batch =
+        kafkarium_protocol::records::BatchBuilder::new().with_value(1, b"v").build().expect("a batch").to_bytes();
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch));
     let topic = |name: &&str| {
         m::produce_request::TopicProduceData::default()
@@ -290,7 +296,7 @@ fn a_producer_writes_to_allowed_topics_and_gets_errors_for_the_rest() {
     cluster.send(9, produce(&["orders"], 0));
     assert!(cluster.closed.is_empty());
     cluster.send(9, produce(&["orders", "secrets"], 0));
-    assert_eq!(cluster.closed, [ConnectionId(7)], "who does not listen is told so");
+    assert_eq!(cluster.closed, [ConnectionId(7)], "with acks=0 the connection is closed");
 }
 
 fn fetch(session_id: i32, session_epoch: i32, topics: &[&str]) -> Request {

@@ -14,7 +14,7 @@ use uuid::Uuid;
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
 pub const EXISTING_IDS: [&str; 4] = ["consumers", "sharers", "streamers", "payments"];
 
-/// The rights that a request of [`all`] needs, each of them (`KafkaApis`, `ControllerApis`). Without any, every client
+/// The rights that a request of [`all_requests`] needs, each of them (`KafkaApis`, `ControllerApis`). Without any, every client
 /// may send it. A new API does not compile without its line.
 #[rustfmt::skip]
 pub fn required_rights(request: &Request, version: i16) -> &'static [(Operation, ResourceType)] {
@@ -148,7 +148,7 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
     let fetched = with!(m::fetch_request::FetchTopic, partitions = vec![Default::default()]);
     let fetched = if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
     let produce = |batch: BatchBuilder| {
-        let records = Some(batch.value(1, b"v").build().expect("a batch").to_bytes());
+        let records = Some(batch.with_value(1, b"v").build().expect("a batch").to_bytes());
         let data = with!(m::produce_request::PartitionProduceData, records = records);
         let written = with!(m::produce_request::TopicProduceData, partition_data = vec![data]);
         let written = if version >= 13 { written.with_topic_id(id) } else { written.with_name(topic()) };
@@ -373,9 +373,9 @@ fn unrestricted_requests() -> Vec<Request> {
 }
 
 /// The requests of all APIs that have this version. `id` is the id of `orders`.
-pub fn all(id: Uuid, version: i16) -> Vec<Request> {
+pub fn all_requests(id: Uuid, version: i16) -> Vec<Request> {
     let groups = [group_requests(id, version), share_group_requests(id)].concat();
     let cluster = [cluster_requests(id, version), unrestricted_requests()].concat();
-    let all = [topic_requests(id, version), groups, transaction_requests(), cluster].concat();
-    all.into_iter().filter(|request| request.api().supports_version(version)).collect()
+    let all_requests = [topic_requests(id, version), groups, transaction_requests(), cluster].concat();
+    all_requests.into_iter().filter(|request| request.api().supports_version(version)).collect()
 }

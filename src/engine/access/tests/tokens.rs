@@ -3,9 +3,9 @@
 
 use super::{allow, connection_info, secured_cluster};
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::TokenSecretKey;
+use crate::access::delegation::DelegationSecretKey;
 use crate::access::failure::LoginError;
-use crate::access::random::RandomKey;
+use crate::access::random::SecureRandomKey;
 use crate::access::sasl_exchange::tests::client_final_message;
 use crate::access::{ListenerAuth, SaslMechanism, oauthbearer};
 use crate::group::tests::Cluster;
@@ -22,7 +22,7 @@ use kafkarium_protocol::messages::text;
 use kafkarium_protocol::sasl::ScramHash;
 
 fn cluster_with_tokens() -> Cluster {
-    secured_cluster(|config| config.clients.tokens.key = TokenSecretKey::new("secret"))
+    secured_cluster(|config| config.clients.tokens.key = DelegationSecretKey::new("secret"))
 }
 
 impl Cluster {
@@ -158,8 +158,8 @@ fn tokens_for_others_need_a_right_and_a_login() {
 fn nonces_and_token_ids_depend_on_the_key_of_the_host() {
     let with_key = |byte| {
         let mut cluster = secured_cluster(|config| {
-            config.clients.tokens.key = TokenSecretKey::new("secret");
-            config.clients.random_key = RandomKey([byte; 32]);
+            config.clients.tokens.key = DelegationSecretKey::new("secret");
+            config.clients.random_key = SecureRandomKey([byte; 32]);
         });
         cluster.set_password("app", "pencil");
         cluster.connect_as(7, "app");

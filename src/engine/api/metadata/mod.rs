@@ -3,7 +3,7 @@
 //! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
 //! the controller, so the controller id is the one that the broker knows, or −1.
 
-use crate::api::{BrokerApi, MetadataView, RequestContext, visible};
+use crate::api::{BrokerHandler, MetadataView, RequestContext, visible};
 use crate::broker::Broker;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
@@ -20,7 +20,7 @@ use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
-impl BrokerApi for MetadataRequest {
+impl BrokerHandler for MetadataRequest {
     /// Responds, and requests the creation of missing topics where that is allowed.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let response = build_response(&broker.metadata_view(), &caller.header, &request);
@@ -31,14 +31,14 @@ impl BrokerApi for MetadataRequest {
 
 fn build_response(view: &MetadataView, header: &RequestHeader, request: &MetadataRequest) -> Response {
     let &MetadataView { image, config, controller, .. } = view;
-    let brokers = visible::brokers(image).map(|(id, broker)| {
+    let brokers = visible::visible_brokers(image).map(|(id, broker)| {
         MetadataResponseBroker::default()
             .with_node_id(id.into())
             .with_host(StrBytes::from_string(broker.host.clone()))
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string))
     });
-    let describer = TopicDescriber {
+    let describer = MetadataTopicBuilder {
         image,
         version: header.version,
         operations: if request.include_topic_authorized_operations {
@@ -71,13 +71,13 @@ fn build_response(view: &MetadataView, header: &RequestHeader, request: &Metadat
     Response::Metadata(response)
 }
 
-struct TopicDescriber<'a> {
+struct MetadataTopicBuilder<'a> {
     image: &'a MetadataImage,
     version: i16,
     operations: i32,
 }
 
-impl TopicDescriber<'_> {
+impl MetadataTopicBuilder<'_> {
     /// The name of a topic that is requested by name or id; the id if it does not exist.
     fn topic_key<'a>(&'a self, requested: &'a MetadataRequestTopic) -> (&'a str, TopicId) {
         let id = TopicId(requested.topic_id);
@@ -130,7 +130,7 @@ impl TopicDescriber<'_> {
     }
 
     fn describe_partition(&self, number: i32, state: &PartitionState) -> MetadataResponsePartition {
-        let leader = visible::leader(self.image, state);
+        let leader = visible::visible_leader(self.image, state);
         let mut replicas = visible::to_wire_ids(&state.replicas);
         let mut isr = visible::to_wire_ids(&state.isr);
         let mut error = leader.err();

@@ -1,6 +1,6 @@
-//! Answers from the image: Metadata and its relatives, in every version that is served.
+//! Responses from the image: Metadata and its relatives, in every version that is served.
 
-use crate::api::{ImageApi, MetadataView, metadata, visible};
+use crate::api::{MetadataHandler, MetadataView, metadata, visible};
 use crate::config::{ClusterConfig, Timing};
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
@@ -75,7 +75,7 @@ fn header(api: ApiKey, version: i16) -> RequestHeader {
 }
 
 /// The first broker's response to a request.
-fn handle<R: ImageApi>(version: i16, request: &R) -> Response {
+fn handle<R: MetadataHandler>(version: i16, request: &R) -> Response {
     let (image, config) = &sample();
     R::handle(
         &MetadataView { image, config, broker: SELF, controller: None },
@@ -265,7 +265,7 @@ fn a_topic_config_is_described_with_its_synonyms() {
         ]
     );
     let inherited = |key| describe(2, "payments", Some(&[key])).configs.remove(0).synonyms.len();
-    assert_eq!(["flush.ms", "preallocate", "remote.storage.enable"].map(inherited), [0, 1, 0], "as Kafka tells them");
+    assert_eq!(["flush.ms", "preallocate", "remote.storage.enable"].map(inherited), [0, 1, 0], "as Kafka reports them");
     assert!(describe(2, "payments", None).configs.len() > 30);
     assert_eq!(describe(2, "payments", Some(&[])).configs.len(), describe(2, "payments", None).configs.len());
 }

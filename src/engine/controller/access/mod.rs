@@ -2,9 +2,9 @@
 //! (AlterUserScramCredentials, key 51, version 0, KIP-554; `ScramControlManager`) and delegation tokens (`tokens.rs`).
 
 use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
-use crate::access::filter::AclFilter;
+use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
-use crate::api::{AdminApi, ControllerApi};
+use crate::api::{AdminErrorResponse, ControllerHandler};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -38,13 +38,13 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-impl AdminApi for CreateAclsRequest {
+impl AdminErrorResponse for CreateAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         create_acls_response(self.creations.iter().map(|_| Err((error, error.name().to_owned()))))
     }
 }
 
-impl ControllerApi for CreateAclsRequest {
+impl ControllerHandler for CreateAclsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
@@ -55,7 +55,7 @@ impl ControllerApi for CreateAclsRequest {
         create_acls_response(self.creations.iter().map(|creation| {
             let acl = parse_acl(creation)?;
             if !context.draft.image.access.acls.contains(&acl) && new.insert(acl.clone()) {
-                context.draft.push(MetadataRecord::AccessControlEntry { acl });
+                context.draft.push_record(MetadataRecord::AccessControlEntry { acl });
             }
             Ok(())
         }))
@@ -102,13 +102,13 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     Ok(Acl { resource, name, pattern, principal, host, operation, permission })
 }
 
-impl AdminApi for DeleteAclsRequest {
+impl AdminErrorResponse for DeleteAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         delete_acls_response(self.filters.iter().map(|_| Err((error, error.name().to_owned()))))
     }
 }
 
-impl ControllerApi for DeleteAclsRequest {
+impl ControllerHandler for DeleteAclsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
@@ -117,7 +117,7 @@ impl ControllerApi for DeleteAclsRequest {
         }
         let mut removed = BTreeSet::new();
         let results = self.filters.iter().map(|requested| {
-            let Some(filter) = AclFilter::from_delete_filter(requested) else {
+            let Some(filter) = AclBindingFilter::from_delete_filter(requested) else {
                 return invalid_request("Unknown patternFilter.");
             };
             let found: Vec<&Acl> = image.access.acls.iter().filter(|acl| filter.matches(acl)).collect();
@@ -125,7 +125,7 @@ impl ControllerApi for DeleteAclsRequest {
             Ok(found)
         });
         let response = delete_acls_response(results);
-        removed.into_iter().for_each(|acl| context.draft.push(MetadataRecord::RemoveAccessControlEntry { acl }));
+        removed.into_iter().for_each(|acl| context.draft.push_record(MetadataRecord::RemoveAccessControlEntry { acl }));
         response
     }
 }
@@ -154,7 +154,7 @@ fn delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, A
     DeleteAclsResponse::default().with_filter_results(results.map(result).collect()).into()
 }
 
-impl AdminApi for AlterUserScramCredentialsRequest {
+impl AdminErrorResponse for AlterUserScramCredentialsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let users = self
             .deletions
@@ -166,7 +166,7 @@ impl AdminApi for AlterUserScramCredentialsRequest {
     }
 }
 
-impl ControllerApi for AlterUserScramCredentialsRequest {
+impl ControllerHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
     fn decide(&self, context: &mut AdminContext) -> Response {
         let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
@@ -181,7 +181,7 @@ impl ControllerApi for AlterUserScramCredentialsRequest {
             results.insert(user, if is_new { result } else { Err((ErrorCode::DuplicateResource, twice.to_owned())) });
         }
         alter_credentials_response(
-            results.into_iter().map(|(user, result)| (user, result.map(|record| context.draft.push(record)))),
+            results.into_iter().map(|(user, result)| (user, result.map(|record| context.draft.push_record(record)))),
         )
     }
 }

@@ -7,7 +7,7 @@ use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, token_requester};
-use crate::api::{AdminApi, ControllerApi, MetadataView, RequestContext};
+use crate::api::{AdminErrorResponse, ControllerHandler, MetadataView, RequestContext};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -22,7 +22,7 @@ use kafkarium_protocol::messages::text;
 
 /// From this version on, a token can be for another user, and the response names both.
 const REQUESTER_FROM: i16 = 3;
-/// The timestamps in a refusal (`DelegationTokenManager.ErrorTimestamp`).
+/// The timestamps in an error response (`DelegationTokenManager.ErrorTimestamp`).
 const ERROR_TIMESTAMP: i64 = -1;
 
 /// The owner of a requested token: another user, or the requester.
@@ -56,13 +56,13 @@ fn create_token_response(
         .with_token_requester_principal_name(text(requester_name))
 }
 
-impl AdminApi for CreateDelegationTokenRequest {
+impl AdminErrorResponse for CreateDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         CreateDelegationTokenResponse::default().with_error_code(error.code()).into()
     }
 }
 
-impl ControllerApi for CreateDelegationTokenRequest {
+impl ControllerHandler for CreateDelegationTokenRequest {
     fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
         validate_create_token(view, caller, self)
     }
@@ -95,7 +95,7 @@ impl ControllerApi for CreateDelegationTokenRequest {
             .with_max_timestamp_ms(token.max_ms)
             .with_token_id(text(&token.id))
             .with_hmac(Bytes::from(key.hmac(&token.id)));
-        context.draft.push(MetadataRecord::DelegationToken { token });
+        context.draft.push_record(MetadataRecord::DelegationToken { token });
         response.into()
     }
 }
@@ -117,13 +117,13 @@ fn renew_response(result: Result<i64, ErrorCode>) -> Response {
     RenewDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
 }
 
-impl AdminApi for RenewDelegationTokenRequest {
+impl AdminErrorResponse for RenewDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         renew_response(Err(error))
     }
 }
 
-impl ControllerApi for RenewDelegationTokenRequest {
+impl ControllerHandler for RenewDelegationTokenRequest {
     fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
         token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
@@ -138,7 +138,9 @@ impl ControllerApi for RenewDelegationTokenRequest {
             let default_ms = i64::try_from(context.draft.config.clients.tokens.expiry_time_ms).unwrap_or(i64::MAX);
             let for_ms = if self.renew_period_ms > 0 { default_ms.min(self.renew_period_ms) } else { default_ms };
             let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(for_ms));
-            context.draft.push(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
+            context
+                .draft
+                .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
         renew_response(renew())
@@ -151,13 +153,13 @@ fn expire_response(result: Result<i64, ErrorCode>) -> Response {
     ExpireDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
 }
 
-impl AdminApi for ExpireDelegationTokenRequest {
+impl AdminErrorResponse for ExpireDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         expire_response(Err(error))
     }
 }
 
-impl ControllerApi for ExpireDelegationTokenRequest {
+impl ControllerHandler for ExpireDelegationTokenRequest {
     fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
         token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
@@ -167,14 +169,16 @@ impl ControllerApi for ExpireDelegationTokenRequest {
             let token = find_token(context, &self.hmac)?;
             check_owner_or_renewer(context, &token)?;
             if self.expiry_time_period_ms < 0 {
-                context.draft.push(MetadataRecord::RemoveDelegationToken { id: token.id });
+                context.draft.push_record(MetadataRecord::RemoveDelegationToken { id: token.id });
                 return Ok(context.wall_ms);
             }
             if token.is_expired(context.wall_ms) {
                 return Err(ErrorCode::DelegationTokenExpired);
             }
             let expires_ms = token.max_ms.min(context.wall_ms.saturating_add(self.expiry_time_period_ms));
-            context.draft.push(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
+            context
+                .draft
+                .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
         expire_response(expire())
@@ -182,10 +186,10 @@ impl ControllerApi for ExpireDelegationTokenRequest {
 }
 
 /// Removes the expired tokens (`sweepExpiredDelegationTokens`).
-pub(in crate::controller) fn remove_expired(draft: &mut DecisionBuilder, now_ms: i64) {
+pub(in crate::controller) fn remove_expired_tokens(draft: &mut DecisionBuilder, now_ms: i64) {
     let tokens = draft.image.access.tokens.values();
     let ids: Vec<String> = tokens.filter(|token| token.is_expired(now_ms)).map(|token| token.id.clone()).collect();
-    ids.into_iter().for_each(|id| draft.push(MetadataRecord::RemoveDelegationToken { id }));
+    ids.into_iter().for_each(|id| draft.push_record(MetadataRecord::RemoveDelegationToken { id }));
 }
 
 /// Checks a request for a new token on the broker.

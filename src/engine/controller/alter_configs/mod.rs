@@ -8,7 +8,7 @@
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
 //! replicas stay complete, and they are kept.
 
-use crate::controller::config_def::{ConfigScope, ConfigType, UpdateMode};
+use crate::controller::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
 use crate::controller::config_table;
 use crate::controller::configs::{self, DynamicConfigs};
 use crate::controller::decision_builder::DecisionBuilder;
@@ -25,7 +25,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::topic_names;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A refusal: the error code and the message.
+/// An error code and its message.
 pub(super) type ApiError = (ErrorCode, String);
 
 const MIN_ISR: &str = "min.insync.replicas";
@@ -52,7 +52,7 @@ pub(super) fn alter_incremental(
         }
         Ok(after)
     });
-    let response = |((kind, name), error, message): ResourceResult| {
+    let response = |((kind, name), error, message): AlterConfigResult| {
         incremental_alter_configs_response::AlterConfigsResourceResponse::default()
             .with_resource_type(kind)
             .with_resource_name(name)
@@ -81,7 +81,7 @@ pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRe
         }
         Ok(after)
     });
-    let response = |((kind, name), error, message): ResourceResult| {
+    let response = |((kind, name), error, message): AlterConfigResult| {
         alter_configs_response::AlterConfigsResourceResponse::default()
             .with_resource_type(kind)
             .with_resource_name(name)
@@ -91,18 +91,18 @@ pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRe
     AlterConfigsResponse::default().with_responses(results.into_iter().map(response).collect())
 }
 
-type ResourceKey = (i8, StrBytes);
+type ConfigResourceKey = (i8, StrBytes);
 type ConfigValues = BTreeMap<String, String>;
 /// The result for one resource. A successful change has no message.
-type ResourceResult = (ResourceKey, ErrorCode, Option<StrBytes>);
+type AlterConfigResult = (ConfigResourceKey, ErrorCode, Option<StrBytes>);
 
 /// Changes the named resources, each completely or not at all. `values` returns a resource's new values.
 fn alter_resources<T>(
     draft: &mut DecisionBuilder,
-    requested: Vec<(ResourceKey, T)>,
+    requested: Vec<(ConfigResourceKey, T)>,
     validate_only: bool,
     values: impl Fn(&T, &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
-) -> Vec<ResourceResult> {
+) -> Vec<AlterConfigResult> {
     let duplicates = duplicate_resources(requested.iter().map(|(key, _)| key.clone()));
     let mut changes = PendingConfigChanges::default();
     let mut results = Vec::with_capacity(requested.len());
@@ -124,7 +124,7 @@ fn alter_resources<T>(
 }
 
 /// The resources that a request names more than once: it changes none of them.
-fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> BTreeSet<ResourceKey> {
+fn duplicate_resources(named: impl Iterator<Item = ConfigResourceKey>) -> BTreeSet<ConfigResourceKey> {
     let mut seen = BTreeSet::new();
     named.filter(|key| !seen.insert(key.clone())).collect()
 }
@@ -132,8 +132,8 @@ fn duplicate_resources(named: impl Iterator<Item = ResourceKey>) -> BTreeSet<Res
 /// The resource with this type and name, if it exists and can be changed.
 fn resolve_resource(
     draft: &DecisionBuilder,
-    key: &ResourceKey,
-    duplicates: &BTreeSet<ResourceKey>,
+    key: &ConfigResourceKey,
+    duplicates: &BTreeSet<ConfigResourceKey>,
 ) -> Result<ConfigResource, ApiError> {
     let (kind, name) = (key.0, key.1.as_str());
     if duplicates.contains(key) {
@@ -264,13 +264,13 @@ fn validate_configs(
     for (name, value) in after {
         // As in Kafka, unknown names are kept: plugins have their own.
         let Some(def) = config_table::find(ConfigScope::Broker, name) else { continue };
-        if def.update == UpdateMode::ReadOnly {
+        if def.update == ConfigUpdateMode::ReadOnly {
             let message = format!("Cannot update these configs dynamically: Set({name})");
             return Err((ErrorCode::InvalidRequest, message));
         }
         def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
     }
-    let has_elr = draft.image.feature(ELIGIBLE_LEADER_REPLICAS) >= 1;
+    let has_elr = draft.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1;
     let refused = |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
     if has_elr && *resource != ConfigResource::Cluster && before.get(MIN_ISR) != after.get(MIN_ISR) {
         return refused("Broker-level min.insync.replicas cannot be altered");
@@ -317,7 +317,7 @@ impl PendingConfigChanges {
             clear_elr_on_min_isr_change(draft, &dynamic);
         }
         for record in self.records {
-            draft.push(record);
+            draft.push_record(record);
         }
     }
 }

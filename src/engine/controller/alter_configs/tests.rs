@@ -180,9 +180,9 @@ fn a_new_min_isr_clears_the_elr_before_it_applies() {
     let partition = cluster.create_topic("payments", &[&[1, 2, 3]]);
     cluster.request_isr(partition, &[1, 2]);
     cluster.request_isr(partition, &[1]);
-    assert_eq!(cluster.state(partition).elr, ids(&[2]));
+    assert_eq!(cluster.partition_state(partition).elr, ids(&[2]));
     assert_eq!(alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]), ErrorCode::None);
-    assert!(cluster.state(partition).elr.is_empty());
+    assert!(cluster.partition_state(partition).elr.is_empty());
     assert!(matches!(
         &cluster.last_decision.records[..],
         [MetadataRecord::PartitionChange { .. }, MetadataRecord::Config { .. }]
@@ -194,8 +194,8 @@ fn a_new_min_isr_keeps_the_elr_of_a_partition_without_isr() {
     let mut cluster = cluster();
     let partition = cluster.create_topic("payments", &[&[1, 2]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    let eligible = cluster.state(partition).elr.clone();
+    let eligible = cluster.partition_state(partition).elr.clone();
     assert_eq!(eligible, ids(&[1, 2]));
     alter(&mut cluster, BROKER, "", &[("min.insync.replicas", SET, Some("1"))]);
-    assert_eq!(cluster.state(partition).elr, eligible);
+    assert_eq!(cluster.partition_state(partition).elr, eligible);
 }

@@ -10,7 +10,7 @@
 //! cannot use one. So it is fenced before the session timeout; [`RESTART_GRACE_DIVISOR`] explains why not at once.
 
 use crate::controller::damaged;
-use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
+use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
@@ -39,12 +39,12 @@ struct BrokerSession {
     /// In controlled shutdown: the other brokers must apply the log up to here first.
     shutdown_offset: Option<i64>,
     /// Set when the broker's next process asks to register: this one has ended.
-    restart: Option<BrokerRestart>,
+    restart: Option<RestartReport>,
 }
 
-/// What a returned broker reports when it registers.
+/// What a restarted broker reports when it registers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BrokerRestart {
+struct RestartReport {
     /// It has lost no records.
     is_clean: bool,
 }
@@ -69,17 +69,17 @@ impl BrokerSessions {
     }
 
     /// The unfenced brokers, each with the time at which its session runs out.
-    pub fn unfenced(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
+    pub fn unfenced_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
         let unfenced = self.by_broker.iter().filter(|(_, session)| !session.is_fenced);
         unfenced.map(|(broker, session)| (*broker, session.expires_at))
     }
 
     /// When the first of these sessions expires.
     pub fn next_expiry(&self) -> Option<Instant> {
-        self.unfenced().map(|(_, expires_at)| expires_at).min()
+        self.unfenced_expiries().map(|(_, expires_at)| expires_at).min()
     }
 
-    /// Notes whether the metadata log has the broker fenced.
+    /// Records whether the metadata log has the broker fenced.
     pub fn set_fenced(&mut self, broker: BrokerId, is_fenced: bool) {
         if let Some(session) = self.by_broker.get_mut(&broker) {
             session.is_fenced = is_fenced;
@@ -103,7 +103,7 @@ impl BrokerSessions {
     }
 
     /// Shortens the session of a broker whose old process has ended.
-    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: BrokerRestart) {
+    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: RestartReport) {
         if self.restart_grace_until <= now {
             self.restart_grace_until = now.plus_millis(self.timeout_ms / RESTART_GRACE_DIVISOR);
         }
@@ -156,7 +156,7 @@ pub(super) fn register(
         if sessions.is_alive(broker, now) {
             if existing.directory == request.directory {
                 let is_clean = is_clean_restart(draft, existing, request);
-                sessions.shorten_after_restart(broker, now, BrokerRestart { is_clean });
+                sessions.shorten_after_restart(broker, now, RestartReport { is_clean });
                 fence_expired(sessions, draft, now);
             }
             return error_response(ErrorCode::DuplicateBrokerRegistration);
@@ -166,16 +166,17 @@ pub(super) fn register(
     if others.any(|(_, other)| other.directory == request.directory) {
         return error_response(ErrorCode::InvalidRegistration);
     }
-    if draft.is_leaving(broker) {
+    if draft.is_leaving_isrs(broker) {
         // Its old process has not left all ISRs yet.
         return error_response(ErrorCode::OperationNotAttempted);
     }
     let is_wiped = existing.is_some_and(|existing| existing.directory != request.directory);
     let is_clean = !is_wiped && existing.is_some_and(|existing| is_clean_restart(draft, existing, request));
     damaged::on_broker_registered(draft, broker, &request.damage);
-    let kind = if is_clean { SweepCause::BrokerLeft(broker) } else { SweepCause::UncleanRestart { broker, is_wiped } };
+    let kind =
+        if is_clean { IsrSweepCause::BrokerLeft(broker) } else { IsrSweepCause::UncleanRestart { broker, is_wiped } };
     let is_unfenced = existing.is_some_and(|existing| !existing.fenced);
-    let has_left = PartitionSweep::new(kind).run_before_registration(draft, is_unfenced);
+    let has_left = LeaderAndIsrSweep::new(kind).run_before_registration(draft, is_unfenced);
     if is_unfenced {
         draft.emit(EventKind::BrokerFenced { broker });
     }
@@ -183,7 +184,7 @@ pub(super) fn register(
         return error_response(ErrorCode::OperationNotAttempted);
     }
     let broker_epoch = draft.next_offset();
-    draft.push(MetadataRecord::RegisterBroker {
+    draft.push_record(MetadataRecord::RegisterBroker {
         broker,
         incarnation: request.incarnation,
         directory: request.directory,
@@ -205,7 +206,7 @@ fn is_clean_restart(draft: &DecisionBuilder, existing: &BrokerImage, request: &R
 
 /// A broker's states, which heartbeats change (`BrokerControlState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ControlState {
+enum BrokerControlState {
     Fenced,
     Unfenced,
     ControlledShutdown,
@@ -227,9 +228,9 @@ pub(super) fn heartbeat(
         }
     };
     let current = match (registration.fenced, registration.in_controlled_shutdown) {
-        (true, _) => ControlState::Fenced,
-        (false, true) => ControlState::ControlledShutdown,
-        (false, false) => ControlState::Unfenced,
+        (true, _) => BrokerControlState::Fenced,
+        (false, true) => BrokerControlState::ControlledShutdown,
+        (false, false) => BrokerControlState::Unfenced,
     };
     sessions.touch(broker, now, request.current_metadata_offset);
     let is_caught_up = request.current_metadata_offset >= registration.broker_epoch;
@@ -238,7 +239,7 @@ pub(super) fn heartbeat(
         BrokerHeartbeatResponse { error, is_caught_up, is_fenced, should_shut_down }
     };
     // A fenced broker that leaves will register again: this is a late heartbeat of its old process.
-    if draft.is_being_fenced(broker) || (registration.fenced && draft.is_leaving(broker)) {
+    if draft.is_being_fenced(broker) || (registration.fenced && draft.is_leaving_isrs(broker)) {
         return response(true, false);
     }
     damaged::on_damage_reported(draft, broker, &request.damaged);
@@ -246,19 +247,24 @@ pub(super) fn heartbeat(
     let mut is_done = true;
     if next != current {
         is_done = apply_transition(draft, broker, registration, next);
-    } else if next == ControlState::ControlledShutdown && !draft.is_leaving(broker) && has_leaderships(draft, broker) {
+    } else if next == BrokerControlState::ControlledShutdown
+        && !draft.is_leaving_isrs(broker)
+        && has_leaderships(draft, broker)
+    {
         // The previous controller had not moved all leaderships.
-        PartitionSweep::new(SweepCause::BrokerLeft(broker)).run(draft);
+        LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run(draft);
     }
-    let has_handed_over = !draft.is_leaving(broker);
+    let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
     let session = sessions.touch(broker, now, request.current_metadata_offset);
-    session.is_fenced = matches!(next, ControlState::Fenced | ControlState::ShutdownNow);
+    session.is_fenced = matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow);
     session.shutdown_offset = match next {
-        ControlState::ControlledShutdown if has_handed_over => Some(session.shutdown_offset.unwrap_or(last_offset)),
+        BrokerControlState::ControlledShutdown if has_handed_over => {
+            Some(session.shutdown_offset.unwrap_or(last_offset))
+        }
         _ => None,
     };
-    response(session.is_fenced, next == ControlState::ShutdownNow && is_done)
+    response(session.is_fenced, next == BrokerControlState::ShutdownNow && is_done)
 }
 
 fn has_leaderships(draft: &DecisionBuilder, broker: BrokerId) -> bool {
@@ -268,25 +274,25 @@ fn has_leaderships(draft: &DecisionBuilder, broker: BrokerId) -> bool {
 fn next_state(
     sessions: &BrokerSessions,
     draft: &DecisionBuilder,
-    current: ControlState,
+    current: BrokerControlState,
     request: &BrokerHeartbeatRequest,
-) -> ControlState {
-    let is_leading = || draft.is_leaving(request.broker) || has_leaderships(draft, request.broker);
+) -> BrokerControlState {
+    let is_leading = || draft.is_leaving_isrs(request.broker) || has_leaderships(draft, request.broker);
     let is_caught_up = request.current_metadata_offset >= request.broker_epoch;
     match current {
-        ControlState::Fenced if request.want_shut_down => ControlState::ShutdownNow,
-        ControlState::Fenced if !request.want_fence && is_caught_up => ControlState::Unfenced,
-        ControlState::Unfenced if request.want_shut_down && (request.want_fence || !is_leading()) => {
-            ControlState::ShutdownNow
+        BrokerControlState::Fenced if request.want_shut_down => BrokerControlState::ShutdownNow,
+        BrokerControlState::Fenced if !request.want_fence && is_caught_up => BrokerControlState::Unfenced,
+        BrokerControlState::Unfenced if request.want_shut_down && (request.want_fence || !is_leading()) => {
+            BrokerControlState::ShutdownNow
         }
-        ControlState::Unfenced if request.want_shut_down => ControlState::ControlledShutdown,
-        ControlState::Unfenced if request.want_fence => ControlState::Fenced,
-        ControlState::ControlledShutdown => {
-            let must_pass = sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
+        BrokerControlState::Unfenced if request.want_shut_down => BrokerControlState::ControlledShutdown,
+        BrokerControlState::Unfenced if request.want_fence => BrokerControlState::Fenced,
+        BrokerControlState::ControlledShutdown => {
+            let required_offset = sessions.by_broker.get(&request.broker).and_then(|session| session.shutdown_offset);
             // A new controller does not know the offset: the others have to reach the end of the log.
-            let must_pass = must_pass.unwrap_or(draft.next_offset() - 1);
-            let have_passed = must_pass <= sessions.lowest_active_offset(draft, request.broker);
-            if !is_leading() && have_passed { ControlState::ShutdownNow } else { current }
+            let required_offset = required_offset.unwrap_or(draft.next_offset() - 1);
+            let have_passed = required_offset <= sessions.lowest_active_offset(draft, request.broker);
+            if !is_leading() && have_passed { BrokerControlState::ShutdownNow } else { current }
         }
         state => state,
     }
@@ -297,7 +303,7 @@ fn apply_transition(
     draft: &mut DecisionBuilder,
     broker: BrokerId,
     registration: &BrokerImage,
-    next: ControlState,
+    next: BrokerControlState,
 ) -> bool {
     let change = |fenced, in_controlled_shutdown| MetadataRecord::BrokerRegistrationChange {
         broker,
@@ -306,19 +312,19 @@ fn apply_transition(
         in_controlled_shutdown,
     };
     match next {
-        ControlState::Fenced | ControlState::ShutdownNow if registration.fenced => true,
-        ControlState::Fenced | ControlState::ShutdownNow => {
+        BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
+        BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
             draft.emit(EventKind::BrokerFenced { broker });
-            PartitionSweep::with_fencing(SweepCause::BrokerLeft(broker)).run(draft)
+            LeaderAndIsrSweep::with_fencing(IsrSweepCause::BrokerLeft(broker)).run(draft)
         }
-        ControlState::Unfenced => {
-            draft.push(change(Some(false), None));
+        BrokerControlState::Unfenced => {
+            draft.push_record(change(Some(false), None));
             draft.emit(EventKind::BrokerUnfenced { broker });
-            PartitionSweep::new(SweepCause::BrokerUnfenced(broker)).run(draft)
+            LeaderAndIsrSweep::new(IsrSweepCause::BrokerUnfenced(broker)).run(draft)
         }
-        ControlState::ControlledShutdown => {
-            draft.push(change(None, Some(true)));
-            PartitionSweep::new(SweepCause::BrokerLeft(broker)).run(draft)
+        BrokerControlState::ControlledShutdown => {
+            draft.push_record(change(None, Some(true)));
+            LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run(draft)
         }
     }
 }
@@ -338,7 +344,7 @@ pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut DecisionB
         draft.emit(EventKind::BrokerFenced { broker: *broker });
     }
     if !brokers.is_empty() {
-        PartitionSweep::with_fencing(SweepCause::SessionsExpired { brokers, unclean }).run(draft);
+        LeaderAndIsrSweep::with_fencing(IsrSweepCause::SessionsExpired { brokers, unclean }).run(draft);
     }
 }
 
@@ -359,7 +365,7 @@ pub(super) fn unregister(
         draft.emit(EventKind::BrokerFenced { broker });
     }
     leaders::on_broker_unregistered(draft, broker);
-    draft.push(MetadataRecord::UnregisterBroker { broker, broker_epoch: registration.broker_epoch });
+    draft.push_record(MetadataRecord::UnregisterBroker { broker, broker_epoch: registration.broker_epoch });
     sessions.by_broker.remove(&broker);
     UnregisterBrokerResponse::default()
 }

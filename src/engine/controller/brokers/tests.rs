@@ -1,6 +1,6 @@
 //! The life cycle of brokers.
 
-use crate::controller::BrokerRequest;
+use crate::controller::ControllerRequest;
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::harness::{ControllerHarness, directory, ids};
 use crate::controller::record::MetadataRecord;
@@ -58,9 +58,9 @@ fn a_repeated_registration_of_the_same_incarnation_changes_nothing() {
         is_controller: true,
         damage: DamagedReplicas::default(),
     };
-    let first = cluster.broker_request(&BrokerRequest::Register(request.clone()));
+    let first = cluster.broker_request(&ControllerRequest::Register(request.clone()));
     let end = cluster.end_offset();
-    assert_eq!(cluster.broker_request(&BrokerRequest::Register(request)), first);
+    assert_eq!(cluster.broker_request(&ControllerRequest::Register(request)), first);
     assert_eq!(cluster.end_offset(), end);
 }
 
@@ -76,17 +76,17 @@ fn another_incarnation_is_a_duplicate_until_the_session_expires() {
 fn restarted_brokers_are_fenced_together_before_their_sessions_expire() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    let epochs = [1, 2, 3].map(|id| cluster.epoch_of(id));
+    let epochs = [1, 2, 3].map(|id| cluster.broker_epoch_of(id));
     assert_eq!(cluster.register(1, epochs[0]).error, ErrorCode::DuplicateBrokerRegistration);
     cluster.advance(10);
     assert_eq!(cluster.register(2, epochs[1]).error, ErrorCode::DuplicateBrokerRegistration);
     let other_disk = DirectoryId(Uuid::from_u128(99));
     assert_eq!(cluster.register_as(3, other_disk, -1).error, ErrorCode::DuplicateBrokerRegistration);
-    let before = cluster.state(partition).partition_epoch;
+    let before = cluster.partition_state(partition).partition_epoch;
     cluster.advance(40);
     let is_fenced = [1, 2, 3].map(|id| cluster.image().brokers[&BrokerId(id)].fenced);
     assert_eq!(is_fenced, [true, true, false], "another disk proves nothing");
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((&state.isr, state.partition_epoch), (&ids(&[3]), before + 1), "one change for both");
     assert_eq!(cluster.register(1, epochs[0]).error, ErrorCode::None);
 }
@@ -96,21 +96,21 @@ fn if_all_brokers_restart_they_are_fenced_at_once_with_one_change_per_partition(
     for was_clean in [true, false] {
         let mut cluster = ControllerHarness::with_brokers(3);
         let partition = cluster.create_topic("orders", &[&[2, 1, 3]]);
-        let epochs = [1, 2, 3].map(|id| if was_clean { cluster.epoch_of(id) } else { -1 });
+        let epochs = [1, 2, 3].map(|id| if was_clean { cluster.broker_epoch_of(id) } else { -1 });
         for id in [1, 2, 3] {
             assert!(!cluster.image().brokers[&BrokerId(id)].fenced);
             assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::DuplicateBrokerRegistration);
         }
-        assert!(cluster.image().brokers.values().all(|broker| broker.fenced), "nobody else is waited for");
-        let state = cluster.state(partition).clone();
+        assert!(cluster.image().brokers.values().all(|broker| broker.fenced), "it waits for no other broker");
+        let state = cluster.partition_state(partition).clone();
         let eligible = if was_clean { ids(&[1, 2]) } else { Vec::new() };
         assert_eq!((state.leader, &state.isr, &state.elr, state.partition_epoch), (None, &Vec::new(), &eligible, 1));
         for id in [1, 2, 3] {
             assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::None);
         }
-        assert_eq!(cluster.state(partition), &state);
+        assert_eq!(cluster.partition_state(partition), &state);
         assert!(!cluster.healthy_heartbeat(2).is_fenced);
-        assert_eq!(cluster.state(partition).leader, Some(BrokerId(2)), "it led last");
+        assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)), "it led last");
     }
 }
 
@@ -124,7 +124,7 @@ fn changes_of_many_partitions_are_spread_over_steps() {
         let image = cluster.image();
         image.partitions().filter(|(_, _, state)| state.isr.contains(&BrokerId(1))).count()
     };
-    let epoch = cluster.epoch_of(1);
+    let epoch = cluster.broker_epoch_of(1);
     cluster.expire_broker(1);
     assert_eq!((cluster.last_decision.records.len(), has_1(&cluster)), (3, 7));
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "it is in ISRs still");
@@ -149,14 +149,14 @@ fn a_new_controller_finishes_the_sweep_of_the_previous_one() {
     let partition = cluster.create_topic("orders", &[&[1], &[1], &[1]]);
     cluster.config.partitions_per_step = 1;
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.state(partition).leader, None);
+    assert_eq!(cluster.partition_state(partition).leader, None);
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "there was more to decide");
     cluster.replace_controller();
     assert!(!cluster.healthy_heartbeat(1).is_fenced, "it was there all the time");
     for _ in 0..3 {
         cluster.advance(1);
     }
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn a_silent_broker_is_fenced_after_its_session_and_its_partitions_move() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.expire_broker(1);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &ids(&[2, 3])));
     assert_eq!((state.leader_epoch, state.partition_epoch), (1, 1));
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
@@ -183,10 +183,10 @@ fn brokers_that_time_out_together_leave_one_after_the_other() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, state.isr.len()), (None, 0));
     assert_eq!(state.elr, ids(&[1, 2]), "3 left an ISR that was still large enough");
-    assert_eq!(state.last_known_elr, ids(&[1]), "who led has at least as much as the others");
+    assert_eq!(state.last_known_elr, ids(&[1]), "the last leader has at least the records of the others");
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }
 
@@ -194,10 +194,10 @@ fn brokers_that_time_out_together_leave_one_after_the_other() {
 fn a_broker_stays_in_the_elr_after_a_clean_restart() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    let epoch = cluster.epoch_of(2);
+    let epoch = cluster.broker_epoch_of(2);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    cluster.start(2, epoch);
-    let state = cluster.state(partition);
+    cluster.start_broker(2, epoch);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &ids(&[2]), &ids(&[1])));
     let elected =
         cluster.last_decision.events.iter().any(|event| {
@@ -211,9 +211,9 @@ fn a_broker_leaves_isr_and_elr_after_an_unclean_restart() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    cluster.start(2, -1);
-    assert_eq!(cluster.state(partition).elr, ids(&[1]));
-    assert_eq!(cluster.state(partition).leader, None, "it may lack what was acknowledged");
+    cluster.start_broker(2, -1);
+    assert_eq!(cluster.partition_state(partition).elr, ids(&[1]));
+    assert_eq!(cluster.partition_state(partition).leader, None, "it may lack what was acknowledged");
 }
 
 #[test]
@@ -221,11 +221,11 @@ fn with_every_replica_unclean_the_last_known_leader_is_elected() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    cluster.start(3, -1);
-    cluster.start(2, -1);
-    assert_eq!(cluster.state(partition).leader, None);
-    cluster.start(1, -1);
-    let state = cluster.state(partition);
+    cluster.start_broker(3, -1);
+    cluster.start_broker(2, -1);
+    assert_eq!(cluster.partition_state(partition).leader, None);
+    cluster.start_broker(1, -1);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(1)), &ids(&[1]), true));
 }
 
@@ -233,22 +233,22 @@ fn with_every_replica_unclean_the_last_known_leader_is_elected() {
 fn a_last_known_leader_with_a_new_disk_is_not_elected() {
     let mut cluster = ControllerHarness::with_brokers(1);
     let partition = cluster.create_topic("orders", &[&[1]]);
-    let epoch = cluster.epoch_of(1);
+    let epoch = cluster.broker_epoch_of(1);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.state(partition).elr, ids(&[1]));
+    assert_eq!(cluster.partition_state(partition).elr, ids(&[1]));
     let other_disk = DirectoryId(Uuid::from_u128(99));
     assert_eq!(cluster.register_as(1, other_disk, epoch).error, ErrorCode::None);
     assert!(!cluster.healthy_heartbeat(1).is_fenced);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.elr, &state.last_known_elr), (None, &vec![], &vec![]));
 }
 
 #[test]
 fn requests_under_an_old_broker_epoch_are_stale() {
     let mut cluster = ControllerHarness::with_brokers(2);
-    let old = cluster.epoch_of(1);
+    let old = cluster.broker_epoch_of(1);
     cluster.expire_broker(1);
-    cluster.start(1, old);
+    cluster.start_broker(1, old);
     let request = BrokerHeartbeatRequest {
         broker: BrokerId(1),
         broker_epoch: old,
@@ -257,7 +257,7 @@ fn requests_under_an_old_broker_epoch_are_stale() {
         want_shut_down: false,
         damaged: BTreeMap::new(),
     };
-    let PeerResponse::BrokerHeartbeat(response) = cluster.broker_request(&BrokerRequest::Heartbeat(request)) else {
+    let PeerResponse::BrokerHeartbeat(response) = cluster.broker_request(&ControllerRequest::Heartbeat(request)) else {
         panic!("a heartbeat is answered");
     };
     assert_eq!(response.error, ErrorCode::StaleBrokerEpoch);
@@ -272,11 +272,11 @@ fn controlled_shutdown_ends_when_the_other_brokers_have_applied_the_handover() {
     let before = cluster.end_offset() - 1;
     let first = cluster.heartbeat(1, before, false, true);
     assert!(!first.should_shut_down && !first.is_fenced);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &ids(&[2, 3])));
     assert!(cluster.image().brokers[&BrokerId(1)].in_controlled_shutdown);
     let must_pass = cluster.end_offset() - 1;
-    assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "nobody has applied it yet");
+    assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "no broker has applied it yet");
     cluster.heartbeat(2, must_pass, false, false);
     assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "3 has not");
     cluster.heartbeat(3, must_pass, false, false);
@@ -303,9 +303,9 @@ fn the_last_broker_of_all_can_stop_too() {
     let applied = cluster.end_offset() - 1;
     cluster.heartbeat(1, applied, false, true);
     assert!(cluster.heartbeat(1, applied, false, true).should_shut_down);
-    let epoch = cluster.epoch_of(1);
-    cluster.start(1, epoch);
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)), "it stopped cleanly and is eligible");
+    let epoch = cluster.broker_epoch_of(1);
+    cluster.start_broker(1, epoch);
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)), "it stopped cleanly and is eligible");
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
         panic!("UnregisterBroker is answered");
     };
     assert_eq!(response.error_code, 0);
-    assert_eq!(cluster.state(partition).isr, ids(&[2, 3]));
+    assert_eq!(cluster.partition_state(partition).isr, ids(&[2, 3]));
     assert!(!cluster.image().brokers.contains_key(&BrokerId(1)));
     let Response::UnregisterBroker(response) = cluster.admin_request(ApiKey::UnregisterBroker, &unregister(1)) else {
         panic!("UnregisterBroker is answered");
@@ -333,10 +333,10 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
 fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
     use kafkarium_protocol::peer::AllocateProducerIdsRequest;
     let mut cluster = ControllerHarness::with_brokers(1);
-    let epoch = cluster.epoch_of(1);
+    let epoch = cluster.broker_epoch_of(1);
     let mut allocate = |broker_epoch| {
         let request = AllocateProducerIdsRequest { broker: BrokerId(1), broker_epoch };
-        match cluster.broker_request(&BrokerRequest::AllocateProducerIds(request)) {
+        match cluster.broker_request(&ControllerRequest::AllocateProducerIds(request)) {
             PeerResponse::AllocateProducerIds(response) => response,
             other => panic!("AllocateProducerIds is answered, not {other:?}"),
         }

@@ -37,11 +37,11 @@ pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId
 }
 
 /// A running broker has found damaged replicas. They restart in a new leader epoch, so that their fetches in this one no longer count.
-pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, found: &BTreeMap<PartitionId, i64>) {
+pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, damaged: &BTreeMap<PartitionId, i64>) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
-    for (id, end_offset) in found {
+    for (id, end_offset) in damaged {
         // The broker repeats this until it has read the new state: the replica restarts only once.
         let reported = DamagedReplica { broker, end_offset: *end_offset };
         let is_new = |state: &PartitionState| state.replicas.contains(&broker) && !state.damaged.contains(&reported);
@@ -117,9 +117,9 @@ pub(crate) struct OrphanLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
-pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, found: &[OrphanLog]) {
+pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
     let mut topics: BTreeMap<TopicId, Vec<&OrphanLog>> = BTreeMap::new();
-    for log in found.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
+    for log in orphans.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);
     }
     let mut names = BTreeSet::new();
@@ -128,7 +128,7 @@ pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, foun
         if draft.image.topics.contains_key(&id) || !names.insert(name.clone()) {
             continue;
         }
-        draft.push(MetadataRecord::Topic { name: name.clone(), id });
+        draft.push_record(MetadataRecord::Topic { name: name.clone(), id });
         let partitions = i32::try_from(logs.len()).expect("a topic has few partitions");
         for log in logs {
             let state = PartitionState {
@@ -138,7 +138,7 @@ pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, foun
                 leader_epoch: log.leader_epoch + 1,
                 ..PartitionState::new(vec![broker], vec![broker])
             };
-            draft.push(MetadataRecord::Partition { topic: id, partition: log.partition.partition, state });
+            draft.push_record(MetadataRecord::Partition { topic: id, partition: log.partition.partition, state });
         }
         draft.emit(EventKind::TopicCreated { topic: name, id, partitions });
     }

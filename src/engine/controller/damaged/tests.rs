@@ -40,7 +40,7 @@ fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
     cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
-    assert_eq!(cluster.state(id).isr, ids(&[1, 2, 3]));
+    assert_eq!(cluster.partition_state(id).isr, ids(&[1, 2, 3]));
     (cluster, id)
 }
 
@@ -62,7 +62,7 @@ fn an_intact_replica_leads_in_every_order_of_registration() {
             for damaged in 1..=3 {
                 let (mut cluster, id) = killed_cluster(case);
                 restart_brokers(&mut cluster, id, &order, &[(damaged, 7)]);
-                let state = cluster.state(id);
+                let state = cluster.partition_state(id);
                 let leader =
                     state.leader.unwrap_or_else(|| panic!("{order:?} without {damaged}, {case:?}: nobody leads"));
                 assert_ne!(leader, BrokerId(damaged), "{order:?}, {case:?}");
@@ -81,7 +81,7 @@ fn with_one_complete_copy_left_that_one_leads_in_every_order() {
                 let (mut cluster, id) = killed_cluster(case);
                 let damaged: Vec<(i32, i64)> = (1..=3).filter(|broker| *broker != intact).map(|id| (id, 900)).collect();
                 restart_brokers(&mut cluster, id, &order, &damaged);
-                assert_eq!(cluster.state(id).leader, Some(BrokerId(intact)), "{order:?}, {case:?}");
+                assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(intact)), "{order:?}, {case:?}");
             }
         }
     }
@@ -93,11 +93,11 @@ fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
         let (mut cluster, id) = killed_cluster(("2", are_fenced));
         restart_brokers(&mut cluster, id, &order, &[(1, 5), (2, 90), (3, -1)]);
         // The order of registration does not matter.
-        let state = cluster.state(id).clone();
+        let state = cluster.partition_state(id).clone();
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
-        assert!(state.is_damaged(BrokerId(2)), "it is told that it lacks something");
+        assert!(state.is_damaged(BrokerId(2)), "it stays marked as damaged");
         assert_eq!(cluster.request_isr(id, &[2, 1]).isr, ids(&[2, 1]));
-        assert_eq!(cluster.state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
+        assert_eq!(cluster.partition_state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
     }
 }
 
@@ -107,7 +107,7 @@ fn the_only_replica_leads_even_without_records() {
         let mut cluster = ControllerHarness::with_brokers(1);
         let id = cluster.create_topic("orders", &[&[1]]);
         restart_brokers(&mut cluster, id, &[1], &[(1, end_offset)]);
-        let state = cluster.state(id);
+        let state = cluster.partition_state(id);
         assert_eq!((state.leader, state.is_damaged(BrokerId(1))), (Some(BrokerId(1)), true));
     }
 }
@@ -116,15 +116,15 @@ fn the_only_replica_leads_even_without_records() {
 fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let (mut cluster, id) = cluster("2");
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
-    let state = cluster.state(id).clone();
+    let state = cluster.partition_state(id).clone();
     assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &ids(&[1, 2])));
     let end = cluster.end_offset();
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
-    assert_eq!(cluster.end_offset(), end, "told again, it is known");
+    assert_eq!(cluster.end_offset(), end, "a repeated report changes nothing");
     cluster.request_isr(id, &[1, 2, 3]);
-    assert!(cluster.state(id).damaged.is_empty());
+    assert!(cluster.partition_state(id).damaged.is_empty());
     cluster.report_damage(1, BTreeMap::from([(id, 40)]));
-    assert_eq!(cluster.state(id).leader, Some(BrokerId(2)), "another leads");
+    assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(2)), "another leads");
 }
 
 #[test]
@@ -132,25 +132,28 @@ fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let damaged = cluster.create_topic("orders", &[&[3, 2, 1]]);
     let intact = cluster.create_topic("payments", &[&[3, 2, 1]]);
-    let epoch = cluster.epoch_of(3);
+    let epoch = cluster.broker_epoch_of(3);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.state(intact).elr, ids(&[2, 3]));
+    assert_eq!(cluster.partition_state(intact).elr, ids(&[2, 3]));
     cluster.register_with(3, directory(3), epoch, damage(damaged, 4));
     assert!(!cluster.healthy_heartbeat(3).is_fenced);
-    assert_eq!(cluster.state(intact).leader, Some(BrokerId(3)));
-    assert_eq!((cluster.state(damaged).leader, &cluster.state(damaged).elr), (None, &ids(&[2])));
+    assert_eq!(cluster.partition_state(intact).leader, Some(BrokerId(3)));
+    assert_eq!((cluster.partition_state(damaged).leader, &cluster.partition_state(damaged).elr), (None, &ids(&[2])));
 }
 
 #[test]
 fn a_replica_that_left_a_working_isr_is_not_complete() {
     let (mut cluster, id) = cluster("1");
     cluster.expire_broker(1);
-    cluster.start(1, -1);
+    cluster.start_broker(1, -1);
     cluster.expire_broker(1);
     cluster.expire_broker(3);
-    assert_eq!((cluster.state(id).isr.clone(), cluster.state(id).last_in_sync.clone()), (ids(&[2]), vec![]));
+    assert_eq!(
+        (cluster.partition_state(id).isr.clone(), cluster.partition_state(id).last_in_sync.clone()),
+        (ids(&[2]), vec![])
+    );
     cluster.report_damage(2, BTreeMap::from([(id, 40)]));
-    let state = cluster.state(id);
+    let state = cluster.partition_state(id);
     assert_eq!((state.leader, state.is_damaged(BrokerId(2))), (Some(BrokerId(2)), true), "the others lack all since");
 }
 
@@ -158,10 +161,10 @@ fn a_replica_that_left_a_working_isr_is_not_complete() {
 fn an_election_does_not_wait_for_an_unregistered_broker() {
     let (mut cluster, id) = killed_cluster(("2", true));
     restart_brokers(&mut cluster, id, &[1, 3], &[(1, 5), (3, 7)]);
-    assert_eq!(cluster.state(id).leader, None, "2 has everything");
+    assert_eq!(cluster.partition_state(id).leader, None, "2 has everything");
     let request = kafka_protocol::messages::UnregisterBrokerRequest::default().with_broker_id(2.into());
     cluster.admin_request(ApiKey::UnregisterBroker, &request);
-    assert_eq!(cluster.state(id).leader, Some(BrokerId(3)));
+    assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(3)));
 }
 
 #[test]
@@ -171,15 +174,15 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
     let id = |topic| PartitionId::new(TopicId(uuid::Uuid::from_u128(topic)), 0);
     let found = |topic, name: &str| OrphanLog { partition: id(topic), topic: name.to_owned(), leader_epoch: 6 };
     let logs = [found(70, "payments"), found(71, "orders"), found(72, "payments")];
-    cluster.restore(1, &logs);
-    let state = cluster.state(id(70));
+    cluster.restore_topics(1, &logs);
+    let state = cluster.partition_state(id(70));
     assert_eq!((state.leader, state.leader_epoch), (None, 7));
     assert!(cluster.image().partition(id(71)).is_none(), "its name is taken");
     assert!(cluster.image().partition(id(72)).is_none(), "one topic has a name");
-    let epoch = cluster.epoch_of(1);
+    let epoch = cluster.broker_epoch_of(1);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    cluster.start(1, epoch);
-    assert_eq!(cluster.state(id(70)).leader, Some(BrokerId(1)));
+    cluster.start_broker(1, epoch);
+    assert_eq!(cluster.partition_state(id(70)).leader, Some(BrokerId(1)));
 }
 
 /// Runs a cluster until all brokers are killed. Returns what happened, for messages.
@@ -188,14 +191,14 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
     for _ in 0..rng.range(0, 6) {
         let broker = i32::try_from(rng.range(1, 3)).expect("one of three");
         let is_fenced = cluster.image().brokers[&BrokerId(broker)].fenced;
-        match (rng.range(0, 3), cluster.state(id).leader) {
+        match (rng.range(0, 3), cluster.partition_state(id).leader) {
             (0, _) if !is_fenced => {
                 cluster.expire_broker(broker);
                 history.push(format!("lose {broker}"));
             }
             (1, _) if is_fenced => {
-                let epoch = if rng.chance(1, 2) { cluster.epoch_of(broker) } else { -1 };
-                cluster.start(broker, epoch);
+                let epoch = if rng.chance(1, 2) { cluster.broker_epoch_of(broker) } else { -1 };
+                cluster.start_broker(broker, epoch);
                 history.push(format!("start {broker} {epoch}"));
             }
             (2 | 3, Some(leader)) => {
@@ -207,7 +210,7 @@ fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mu
             _ => {}
         }
     }
-    history.push(format!("{:?}", cluster.state(id)));
+    history.push(format!("{:?}", cluster.partition_state(id)));
     history
 }
 
@@ -225,7 +228,7 @@ fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
         let damaged = (i32::try_from(rng.range(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });
         history.push(format!("{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"));
         restart_brokers(&mut cluster, id, &order, &[damaged]);
-        let state = cluster.state(id);
+        let state = cluster.partition_state(id);
         assert!(state.leader.is_some(), "seed {seed}: {history:#?}\n{state:?}");
     }
 }

@@ -6,7 +6,7 @@
 
 use crate::config::ClusterConfig;
 use crate::controller::decision_builder::DecisionBuilder;
-use crate::controller::partition_change::ElectionKind;
+use crate::controller::partition_change::LeaderElectionType;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -29,8 +29,8 @@ pub(super) fn elect_leaders(
     request: &ElectLeadersRequest,
 ) -> ElectLeadersResponse {
     let election = match request.election_type {
-        0 => ElectionKind::Preferred,
-        1 => ElectionKind::Unclean,
+        0 => LeaderElectionType::Preferred,
+        1 => LeaderElectionType::Unclean,
         _ => return unknown_type_response(version, request),
     };
     let results = match &request.topic_partitions {
@@ -63,7 +63,7 @@ fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLe
 }
 
 /// Omits partitions that need no election.
-fn elect_all(draft: &mut DecisionBuilder, election: ElectionKind) -> Vec<ReplicaElectionResult> {
+fn elect_all(draft: &mut DecisionBuilder, election: LeaderElectionType) -> Vec<ReplicaElectionResult> {
     let image = draft.image;
     let mut results = Vec::new();
     for (name, id) in &image.topic_ids {
@@ -83,7 +83,7 @@ fn elect_partition(
     draft: &mut DecisionBuilder,
     topic: &str,
     number: i32,
-    election: ElectionKind,
+    election: LeaderElectionType,
 ) -> Result<(), (ErrorCode, String)> {
     let unknown = |what: String| (ErrorCode::UnknownTopicOrPartition, what);
     let Some(id) = draft.image.topic_ids.get(topic) else {
@@ -94,7 +94,7 @@ fn elect_partition(
         return Err(unknown(format!("No such partition as {topic}-{number}")));
     };
     let is_needed = match election {
-        ElectionKind::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
+        LeaderElectionType::Preferred => partition.leader.is_none() || partition.leader != partition.preferred_leader(),
         _ => partition.leader.is_none(),
     };
     if !is_needed {
@@ -105,7 +105,7 @@ fn elect_partition(
         return Ok(());
     }
     Err(match election {
-        ElectionKind::Preferred => {
+        LeaderElectionType::Preferred => {
             (ErrorCode::PreferredLeaderNotAvailable, "The preferred leader was not available.".to_owned())
         }
         _ => (ErrorCode::EligibleLeadersNotAvailable, "Eligible topic partition leaders are not available.".to_owned()),
@@ -145,7 +145,7 @@ pub(super) fn balance_leaders(draft: &mut DecisionBuilder) -> bool {
                 return false;
             }
             let rules = draft.topic_rules(&topic.name);
-            if draft.change_partition(id, rules, |change| change.election = ElectionKind::Preferred).is_some() {
+            if draft.change_partition(id, rules, |change| change.election = LeaderElectionType::Preferred).is_some() {
                 elections += 1;
             }
         }

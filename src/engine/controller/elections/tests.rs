@@ -31,11 +31,11 @@ fn elect(cluster: &mut ControllerHarness, kind: i8, topic: &str, number: i32) ->
 fn with_moved_leader() -> (ControllerHarness, PartitionId) {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    let epoch = cluster.epoch_of(1);
+    let epoch = cluster.broker_epoch_of(1);
     cluster.expire_broker(1);
-    cluster.start(1, epoch);
+    cluster.start_broker(1, epoch);
     assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::None);
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(2)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
     (cluster, partition)
 }
 
@@ -43,7 +43,7 @@ fn with_moved_leader() -> (ControllerHarness, PartitionId) {
 fn the_preferred_leader_is_put_back_on_demand_and_only_if_needed() {
     let (mut cluster, partition) = with_moved_leader();
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::None);
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
     assert_eq!(elect(&mut cluster, PREFERRED, "orders", 0), ErrorCode::ElectionNotNeeded);
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::ElectionNotNeeded);
 }
@@ -83,7 +83,7 @@ fn an_election_for_all_partitions_omits_those_that_need_none() {
     };
     let count: usize = response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
     assert_eq!(count, 1);
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn preferred_leaders_come_back_by_themselves_after_the_interval() {
         }
         cluster.advance(500);
     }
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(1)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)));
 }
 
 /// All brokers are lost. Only 3 returns, not eligible.
@@ -104,9 +104,9 @@ fn leaderless_cluster() -> (ControllerHarness, PartitionId) {
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.request_isr(partition, &[1, 2]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.state(partition).elr, ids(&[1, 2]));
-    cluster.start(3, -1);
-    assert_eq!(cluster.state(partition).leader, None);
+    assert_eq!(cluster.partition_state(partition).elr, ids(&[1, 2]));
+    cluster.start_broker(3, -1);
+    assert_eq!(cluster.partition_state(partition).leader, None);
     (cluster, partition)
 }
 
@@ -114,7 +114,7 @@ fn leaderless_cluster() -> (ControllerHarness, PartitionId) {
 fn a_requested_unclean_election_picks_an_active_replica() {
     let (mut cluster, partition) = leaderless_cluster();
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::None);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(3)), &ids(&[3]), true));
     assert!(state.elr.is_empty());
     let has_event = cluster
@@ -147,6 +147,6 @@ fn enabling_unclean_elections_triggers_one() {
     cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
     assert!(cluster.controller.next_wake().is_some_and(|wake| wake.at <= cluster.now));
     cluster.tick();
-    assert_eq!(cluster.state(partition).leader, Some(BrokerId(3)));
+    assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(3)));
     assert!(cluster.controller.next_wake().is_some_and(|wake| wake.at > cluster.now));
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// A feature and the levels that are supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Feature {
+pub struct FeatureLevels {
     /// Kafka's name.
     pub name: &'static str,
     /// The lowest level; 0 if it can be off.
@@ -39,28 +39,28 @@ pub const STREAMS_VERSION: &str = "streams.version";
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// All features by name, as ApiVersions reports them.
-pub const FEATURES: &[Feature] = &[
-    Feature { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
-    Feature { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
-    Feature { name: "kraft.version", min: 0, max: 1, initial: 1 },
-    Feature { name: METADATA_VERSION, min: 7, max: 27, initial: 27 },
-    Feature { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
-    Feature { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
-    Feature { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
+pub const FEATURES: &[FeatureLevels] = &[
+    FeatureLevels { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
+    FeatureLevels { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
+    FeatureLevels { name: "kraft.version", min: 0, max: 1, initial: 1 },
+    FeatureLevels { name: METADATA_VERSION, min: 7, max: 27, initial: 27 },
+    FeatureLevels { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
+    FeatureLevels { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
+    FeatureLevels { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
 ];
 
 /// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
 /// replica stays eligible must not depend on one broker's file.
-pub(super) fn bootstrap(draft: &mut DecisionBuilder) {
-    let is_on = |feature: &&Feature| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
+pub(super) fn bootstrap_cluster(draft: &mut DecisionBuilder) {
+    let is_on = |feature: &&FeatureLevels| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
     for feature in FEATURES.iter().filter(|feature| feature.initial > 0).filter(is_on).collect::<Vec<_>>() {
-        draft.push(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
+        draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
     }
     let key = "min.insync.replicas".to_owned();
     let is_set = draft.image.config(&ConfigResource::Cluster, &key).is_some();
     if !is_set {
         let value = Some(draft.config.min_insync_replicas.to_string());
-        draft.push(MetadataRecord::Config { resource: ConfigResource::Cluster, key, value });
+        draft.push_record(MetadataRecord::Config { resource: ConfigResource::Cluster, key, value });
     }
 }
 
@@ -104,10 +104,10 @@ pub(super) fn update_features(
     };
     if failure.is_none() && !request.validate_only {
         if records.iter().any(is_elr_off) {
-            draft.change_all(|partition| !partition.elr.is_empty(), |_, change| change.clears_elr = true);
+            draft.change_all_partitions(|partition| !partition.elr.is_empty(), |_, change| change.clears_elr = true);
         }
         for record in records {
-            draft.push(record);
+            draft.push_record(record);
         }
     }
     match failure {
@@ -139,7 +139,7 @@ fn validate_update(
     if level < feature.min || level > feature.max {
         return invalid(format!("The controller only supports versions {}-{}", feature.min, feature.max));
     }
-    let current = draft.image.feature(name);
+    let current = draft.image.feature_level(name);
     if name == ELIGIBLE_LEADER_REPLICAS && level == 0 {
         // Without ELR, nothing shows which replicas have the committed records.
         let without_isr = draft.image.partitions().find(|(_, _, partition)| partition.isr.is_empty());

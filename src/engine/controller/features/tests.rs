@@ -32,7 +32,7 @@ fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
     for feature in FEATURES {
         // Simulated clusters begin without groups of Kafka Streams (`streams.is_on`).
         let initial = if feature.name == STREAMS_VERSION { 0 } else { feature.initial };
-        assert_eq!(cluster.image().feature(feature.name), initial);
+        assert_eq!(cluster.image().feature_level(feature.name), initial);
         assert!(feature.min <= feature.initial && feature.initial <= feature.max);
     }
     assert_eq!(cluster.image().config(&ConfigResource::Cluster, "min.insync.replicas"), Some("2"));
@@ -46,7 +46,7 @@ fn levels_stay_within_their_bounds_and_a_downgrade_is_explicit() {
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, UPGRADE), ErrorCode::InvalidUpdateVersion);
     assert!(cluster.last_decision.records.is_empty());
     assert_eq!(update(&mut cluster, METADATA_VERSION, 25, SAFE_DOWNGRADE), ErrorCode::None);
-    assert_eq!(cluster.image().feature(METADATA_VERSION), 25);
+    assert_eq!(cluster.image().feature_level(METADATA_VERSION), 25);
     assert_eq!(update(&mut cluster, METADATA_VERSION, 27, UPGRADE), ErrorCode::None);
 }
 
@@ -76,16 +76,16 @@ fn one_unknown_feature_fails_all_in_every_version() {
 fn without_elr_the_last_replica_stays_in_the_isr() {
     let mut cluster = ControllerHarness::with_brokers(2);
     let partition = cluster.create_topic("orders", &[&[1, 2]]);
-    let epochs = [1, 2].map(|id| cluster.epoch_of(id));
+    let epochs = [1, 2].map(|id| cluster.broker_epoch_of(id));
     cluster.advance(cluster.config.broker_session_timeout_ms);
     let refused = update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE);
-    assert_eq!(refused, ErrorCode::InvalidUpdateVersion, "who is eligible would be forgotten");
-    cluster.start(1, epochs[0]);
-    cluster.start(2, epochs[1]);
+    assert_eq!(refused, ErrorCode::InvalidUpdateVersion, "the ELR would be lost");
+    cluster.start_broker(1, epochs[0]);
+    cluster.start_broker(2, epochs[1]);
     cluster.request_isr(partition, &[1, 2]);
     assert_eq!(update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE), ErrorCode::None);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    let state = cluster.state(partition);
+    let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (None, &ids(&[1]), &vec![]));
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }

@@ -1,6 +1,6 @@
 //! AlterPartition, check by check, in Kafka's order.
 
-use crate::controller::BrokerRequest;
+use crate::controller::ControllerRequest;
 use crate::controller::harness::{ControllerHarness, ids};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -11,7 +11,7 @@ use uuid::Uuid;
 fn cluster() -> (ControllerHarness, AlterPartitionItem) {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
-    let new_isr = [1, 2].map(|id| (BrokerId(id), cluster.epoch_of(id))).to_vec();
+    let new_isr = [1, 2].map(|id| (BrokerId(id), cluster.broker_epoch_of(id))).to_vec();
     let item = AlterPartitionItem { partition, leader_epoch: 0, partition_epoch: 0, new_isr, is_recovering: false };
     (cluster, item)
 }
@@ -53,7 +53,7 @@ fn every_check_has_its_error_and_the_first_that_fails_counts() {
     cluster.request_isr(item.partition, &[1, 2, 3]);
     let good = AlterPartitionItem { partition_epoch: 2, ..item };
     let isr = |members: &[i32], cluster: &ControllerHarness| -> Vec<(BrokerId, i64)> {
-        members.iter().map(|id| (BrokerId(*id), cluster.epoch_of(*id))).collect()
+        members.iter().map(|id| (BrokerId(*id), cluster.broker_epoch_of(*id))).collect()
     };
     let cases = [
         // A broker with a newer epoch has to find another controller, even if it is not the leader.
@@ -90,7 +90,7 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
     cluster.request_isr(item.partition, &[1]);
     let stale = AlterPartitionItem {
         partition_epoch: 1,
-        new_isr: vec![(BrokerId(1), cluster.epoch_of(1)), (BrokerId(2), cluster.epoch_of(2) - 1)],
+        new_isr: vec![(BrokerId(1), cluster.broker_epoch_of(1)), (BrokerId(2), cluster.broker_epoch_of(2) - 1)],
         ..item.clone()
     };
     assert_eq!(cluster.alter_partition(1, stale).error, ErrorCode::IneligibleReplica, "KIP-903");
@@ -102,7 +102,7 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
     cluster.heartbeat(3, applied, false, true);
     assert!(cluster.image().brokers[&BrokerId(3)].in_controlled_shutdown);
     assert_eq!(cluster.request_isr(item.partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica, "stopping");
-    assert_eq!(cluster.state(partition_of_3).leader, Some(BrokerId(1)));
+    assert_eq!(cluster.partition_state(partition_of_3).leader, Some(BrokerId(1)));
     cluster.expire_broker(2);
     assert_eq!(cluster.request_isr(item.partition, &[1, 2]).error, ErrorCode::IneligibleReplica, "fenced");
 }
@@ -111,7 +111,8 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
 fn an_old_broker_epoch_fails_the_entire_request() {
     let (mut cluster, item) = cluster();
     let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: 0, partitions: vec![item] };
-    let PeerResponse::AlterPartition(response) = cluster.broker_request(&BrokerRequest::AlterPartition(request)) else {
+    let PeerResponse::AlterPartition(response) = cluster.broker_request(&ControllerRequest::AlterPartition(request))
+    else {
         panic!("AlterPartition is answered");
     };
     assert_eq!((response.error, response.partitions.len()), (ErrorCode::StaleBrokerEpoch, 0));
@@ -121,8 +122,9 @@ fn an_old_broker_epoch_fails_the_entire_request() {
 fn one_request_may_change_a_partition_twice_only_if_the_second_knows_of_the_first() {
     let (mut cluster, item) = cluster();
     let partitions = vec![item.clone(), item.clone()];
-    let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: cluster.epoch_of(1), partitions };
-    let PeerResponse::AlterPartition(response) = cluster.broker_request(&BrokerRequest::AlterPartition(request)) else {
+    let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: cluster.broker_epoch_of(1), partitions };
+    let PeerResponse::AlterPartition(response) = cluster.broker_request(&ControllerRequest::AlterPartition(request))
+    else {
         panic!("AlterPartition is answered");
     };
     let errors: Vec<ErrorCode> = response.partitions.iter().map(|result| result.error).collect();
@@ -135,9 +137,9 @@ fn a_recovering_leader_stays_alone_until_it_reports_recovery() {
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
     for id in [1, 2, 3] {
-        cluster.start(id, -1);
+        cluster.start_broker(id, -1);
     }
-    assert!(cluster.state(partition).is_recovering);
+    assert!(cluster.partition_state(partition).is_recovering);
     assert_eq!(cluster.request_isr(partition, &[1]).error, ErrorCode::None);
-    assert!(!cluster.state(partition).is_recovering);
+    assert!(!cluster.partition_state(partition).is_recovering);
 }

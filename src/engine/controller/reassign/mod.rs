@@ -128,20 +128,20 @@ pub(super) fn list_reassignments(
     let topics: Vec<OngoingTopicReassignment> = match &request.topics {
         None => {
             let all = image.topic_ids.values().map(|id| &image.topics[id]);
-            all.filter_map(|topic| list_topic(topic, topic.partitions.keys().copied())).collect()
+            all.filter_map(|topic| topic_reassignments(topic, topic.partitions.keys().copied())).collect()
         }
         Some(requested) => requested
             .iter()
             .filter_map(|requested| {
                 let topic = image.topic_by_name(requested.name.0.as_str())?;
-                list_topic(topic, requested.partition_indexes.iter().copied())
+                topic_reassignments(topic, requested.partition_indexes.iter().copied())
             })
             .collect(),
     };
     ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics)
 }
 
-fn list_topic(topic: &TopicImage, numbers: impl Iterator<Item = i32>) -> Option<OngoingTopicReassignment> {
+fn topic_reassignments(topic: &TopicImage, numbers: impl Iterator<Item = i32>) -> Option<OngoingTopicReassignment> {
     let wire = |replicas: &[BrokerId]| replicas.iter().map(|replica| (*replica).into()).collect::<Vec<_>>();
     let partitions: Vec<OngoingPartitionReassignment> = numbers
         .filter_map(|number| {

@@ -47,7 +47,7 @@ pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRe
     let mut seen = BTreeSet::new();
     let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut used = UsedNames::new(draft);
+    let mut used = UsedTopicNames::new(draft);
     let mut partitions_left = MAX_PARTITIONS;
     let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
@@ -66,7 +66,7 @@ pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRe
         };
         results.push(match outcome {
             Ok(plan) => {
-                let result = plan.describe(draft, *version, result);
+                let result = plan.to_result(draft, *version, result);
                 if !request.validate_only {
                     plan.write_records(draft);
                 }
@@ -83,17 +83,17 @@ pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRe
 }
 
 /// The existing names, including those of this request.
-struct UsedNames<'a> {
+struct UsedTopicNames<'a> {
     names: BTreeSet<&'a str>,
     /// By the name with '_' for '.': metrics cannot distinguish these.
     normalized: BTreeMap<String, String>,
 }
 
-impl<'a> UsedNames<'a> {
-    fn new(draft: &DecisionBuilder<'a>) -> UsedNames<'a> {
+impl<'a> UsedTopicNames<'a> {
+    fn new(draft: &DecisionBuilder<'a>) -> UsedTopicNames<'a> {
         let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
         let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
-        UsedNames { names, normalized }
+        UsedTopicNames { names, normalized }
     }
 
     fn validate_new_name(&self, name: &str) -> Result<(), ApiError> {
@@ -118,15 +118,15 @@ fn normalize_name(name: &str) -> String {
 }
 
 /// A topic that can be created.
-struct TopicPlan {
+struct NewTopicPlan {
     id: TopicId,
     name: String,
     configs: BTreeMap<String, String>,
     partitions: Vec<PartitionState>,
 }
 
-impl TopicPlan {
-    fn describe(&self, draft: &DecisionBuilder, version: i16, result: CreatableTopicResult) -> CreatableTopicResult {
+impl NewTopicPlan {
+    fn to_result(&self, draft: &DecisionBuilder, version: i16, result: CreatableTopicResult) -> CreatableTopicResult {
         let result = result.with_topic_id(self.id.0);
         if version < 5 {
             return result;
@@ -141,10 +141,10 @@ impl TopicPlan {
 
     fn write_records(self, draft: &mut DecisionBuilder) {
         let id = self.id;
-        draft.push(MetadataRecord::Topic { name: self.name.clone(), id });
+        draft.push_record(MetadataRecord::Topic { name: self.name.clone(), id });
         for (key, value) in self.configs {
             let resource = ConfigResource::Topic(self.name.clone());
-            draft.push(MetadataRecord::Config { resource, key, value: Some(value) });
+            draft.push_record(MetadataRecord::Config { resource, key, value: Some(value) });
         }
         let partitions = i32::try_from(self.partitions.len()).expect("bounded");
         draft.emit(EventKind::TopicCreated { topic: self.name, id, partitions });
@@ -168,17 +168,17 @@ fn write_partitions(draft: &mut DecisionBuilder, topic: TopicId, first: i32, par
             leader_epoch: state.leader_epoch,
             reason: ElectionReason::Created,
         });
-        draft.push(MetadataRecord::Partition { topic, partition, state });
+        draft.push_record(MetadataRecord::Partition { topic, partition, state });
     }
 }
 
 fn plan_topic<'a>(
     draft: &DecisionBuilder,
     rng: &mut Prng,
-    used: &mut UsedNames<'a>,
+    used: &mut UsedTopicNames<'a>,
     partitions_left: &mut usize,
     requested: &'a CreatableTopic,
-) -> Result<TopicPlan, ApiError> {
+) -> Result<NewTopicPlan, ApiError> {
     let name = requested.name.0.as_str();
     used.validate_new_name(name)?;
     let mut configs = BTreeMap::new();
@@ -193,12 +193,12 @@ fn plan_topic<'a>(
     let partitions = if requested.assignments.is_empty() {
         place_topic(draft, rng, *partitions_left, requested)?
     } else {
-        assign_topic(draft, *partitions_left, requested)?
+        assigned_partitions(draft, *partitions_left, requested)?
     };
     *partitions_left -= partitions.len();
     used.names.insert(name);
     used.normalized.insert(normalize_name(name), name.to_owned());
-    Ok(TopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
+    Ok(NewTopicPlan { id: TopicId(rng.uuid()), name: name.to_owned(), configs, partitions })
 }
 
 fn too_many_partitions_error() -> ApiError {
@@ -254,7 +254,7 @@ fn place_partitions(
     Ok(partitions)
 }
 
-fn assign_topic(
+fn assigned_partitions(
     draft: &DecisionBuilder,
     partitions_left: usize,
     requested: &CreatableTopic,
@@ -478,7 +478,7 @@ pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRe
         }
         responses.push(match permits.acquire(topic.partitions.len(), version >= STRICT_DELETE_TOPICS_FROM) {
             Ok(()) => {
-                draft.push(MetadataRecord::RemoveTopic { id: topic.id });
+                draft.push_record(MetadataRecord::RemoveTopic { id: topic.id });
                 draft.emit(EventKind::TopicDeleted { topic: topic.name.clone() });
                 DeletableTopicResult::default().with_name(own_name).with_topic_id(topic.id.0)
             }

@@ -6,11 +6,11 @@ use crate::config::ClusterConfig;
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::classic_conversion::to_topic_ids;
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::consumer::record::{ClassicMember, ConsumerMember, CurrentAssignment, MemberState};
+use crate::group::consumer::record::{ClassicMemberMetadata, ConsumerGroupMember, CurrentAssignment, MemberState};
 use crate::group::consumer::update::ConsumerGroupUpdate;
-use crate::group::member::JoinParams;
-use crate::group::session::SyncParams;
-use kafkarium_protocol::consumer_protocol::{Subscription, decode_subscription};
+use crate::group::member::JoinGroupParams;
+use crate::group::session::SyncGroupParams;
+use kafkarium_protocol::consumer_protocol::{ConsumerSubscription, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
@@ -23,10 +23,10 @@ const MEMBER_ID_REQUIRED_FROM: i16 = 4;
 /// `GROUP_MAX_SIZE_REACHED`, `INCONSISTENT_GROUP_PROTOCOL` or `MEMBER_ID_REQUIRED`.
 pub fn check_join(
     image: &ConsumerGroupImage,
-    join: &JoinParams,
+    join: &JoinGroupParams,
     config: &ClusterConfig,
-) -> Result<Subscription, ErrorCode> {
-    if image.member(&join.member).is_none() && image.size() >= config.group_consumer_max_size {
+) -> Result<ConsumerSubscription, ErrorCode> {
+    if image.member(&join.member).is_none() && image.member_count() >= config.group_consumer_max_size {
         return Err(ErrorCode::GroupMaxSizeReached);
     }
     let others = || image.members().filter_map(|(_, member)| member.classic.as_ref());
@@ -47,22 +47,22 @@ pub fn check_join(
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID`, or the error of a regular expression in the group.
 pub fn join(
-    draft: &mut ConsumerGroupUpdate,
+    update: &mut ConsumerGroupUpdate,
     id: &Arc<str>,
-    join: &JoinParams,
-    subscription: &Subscription,
+    join: &JoinGroupParams,
+    subscription: &ConsumerSubscription,
     has_new_topics: bool,
 ) -> Result<CurrentAssignment, ErrorCode> {
     if let Some(instance) = &join.instance {
-        match draft.image().static_member(instance).cloned() {
-            Some(holder) if join.member.is_empty() => draft.replace_static_member(&holder, id),
+        match update.image().static_member(instance).cloned() {
+            Some(holder) if join.member.is_empty() => update.replace_static_member(&holder, id),
             Some(holder) if holder != *id => return Err(ErrorCode::FencedInstanceId),
             None if !join.member.is_empty() => return Err(ErrorCode::UnknownMemberId),
             _ => {}
         }
     }
     let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
-    let member = ConsumerMember {
+    let member = ConsumerGroupMember {
         instance: join.instance.clone(),
         rack: None,
         client_id: Arc::clone(&join.client_id),
@@ -71,18 +71,18 @@ pub fn join(
         regex: None,
         rebalance_timeout_ms: clamp(join.rebalance_timeout_ms),
         assignor: None,
-        classic: Some(ClassicMember {
+        classic: Some(ClassicMemberMetadata {
             session_timeout_ms: clamp(join.session_timeout_ms),
             protocols: join.protocols.clone(),
         }),
     };
-    let has_changed = draft.update_member(id, member);
+    let has_changed = update.update_member(id, member);
     if has_changed || has_new_topics {
-        draft.refresh_subscriptions(has_changed, None).map_err(|rejection| rejection.error)?;
+        update.refresh_subscriptions(has_changed, None).map_err(|rejection| rejection.error)?;
     }
-    draft.update_target_assignment();
-    let owned = to_topic_ids(&subscription.owned, draft.env().metadata);
-    Ok(draft.reconcile(id, Some(&owned)))
+    update.update_target_assignment();
+    let owned = to_topic_ids(&subscription.owned, update.env().metadata);
+    Ok(update.reconcile(id, Some(&owned)))
 }
 
 /// The member that sends a request of the classic protocol.
@@ -94,7 +94,7 @@ pub fn check_member<'a>(
     id: &str,
     instance: Option<&str>,
     generation: i32,
-) -> Result<(&'a ConsumerMember, &'a ClassicMember), ErrorCode> {
+) -> Result<(&'a ConsumerGroupMember, &'a ClassicMemberMetadata), ErrorCode> {
     let member = find_member(image, id, instance)?;
     let found = (member, member.classic.as_ref().ok_or(ErrorCode::UnknownMemberId)?);
     if image.member_epoch(id) == generation { Ok(found) } else { Err(ErrorCode::IllegalGeneration) }
@@ -108,7 +108,7 @@ pub fn find_member<'a>(
     image: &'a ConsumerGroupImage,
     id: &str,
     instance: Option<&str>,
-) -> Result<&'a ConsumerMember, ErrorCode> {
+) -> Result<&'a ConsumerGroupMember, ErrorCode> {
     if let Some(instance) = instance {
         let holder = image.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
         if **holder != *id {
@@ -122,7 +122,7 @@ pub fn find_member<'a>(
 ///
 /// # Errors
 /// `INCONSISTENT_GROUP_PROTOCOL`.
-pub fn check_sync(classic: &ClassicMember, sync: &SyncParams) -> Result<(), ErrorCode> {
+pub fn check_sync(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Result<(), ErrorCode> {
     let chosen = classic.protocols.first().map(|(name, _)| name);
     let has_other_type = sync.protocol_type.as_deref().is_some_and(|kind| *kind != *CONSUMER_PROTOCOL_TYPE);
     let has_other_name = sync.protocol.is_some() && sync.protocol.as_ref() != chosen;
@@ -131,17 +131,17 @@ pub fn check_sync(classic: &ClassicMember, sync: &SyncParams) -> Result<(), Erro
 
 /// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
 pub fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
-    let current = image.current(id);
+    let current = image.current_assignment(id);
     image.epoch() > current.epoch && current.state != MemberState::UnrevokedPartitions
 }
 
 /// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited ones are free.
 pub fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
-    let current = image.current(id);
+    let current = image.current_assignment(id);
     let is_waiting = || {
-        let missing = super::reconcile::difference(&image.target(id), &current.assigned);
+        let missing = super::reconcile::difference(&image.target_assignment(id), &current.assigned);
         let mut partitions = missing.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
-        partitions.any(|(topic, number)| image.owner(topic, number).is_some())
+        partitions.any(|(topic, number)| image.partition_owner(topic, number).is_some())
     };
     current.epoch < image.epoch()
         || current.state == MemberState::UnrevokedPartitions

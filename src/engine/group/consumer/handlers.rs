@@ -2,20 +2,20 @@
 //! responses wait until they are committed (KIP-848).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, Rebalance};
-use crate::group::consumer::heartbeat::{self, HeartbeatResult, LEAVE_EPOCH};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceInfo};
+use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
-use crate::group::consumer::record::{ConsumerRecord, MemberState, Partitions};
-use crate::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupEnv, GroupError};
+use crate::group::consumer::record::{ConsumerGroupRecord, MemberState, PartitionSet};
+use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError, GroupUpdateEnv};
 use crate::group::consumer::{classic, classic_conversion, migration};
-use crate::group::member::JoinParams;
+use crate::group::member::JoinGroupParams;
 use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
-use crate::group::responses::{self, JoinResult, join_error_response};
-use crate::group::session::SyncParams;
+use crate::group::responses::{self, JoinGroupResult, join_error_response};
+use crate::group::session::SyncGroupParams;
 use crate::group::shard::GroupShard;
-use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
+use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
 use crate::io::{Ctx, RequestToken};
 use crate::time::Instant;
 use bytes::Bytes;
@@ -44,17 +44,17 @@ impl GroupShard {
     }
 
     /// The part of a consumer group's state that is not in its records.
-    pub fn consumer_timers(&self, id: &str) -> Option<&GroupTimers> {
+    pub fn consumer_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.consumers.get(id)
     }
 
-    fn consumer_update<'a>(
+    fn begin_consumer_update<'a>(
         &'a self,
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
     ) -> ConsumerGroupUpdate<'a> {
-        let env = GroupEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.consumer),
             None => Cow::Owned(ConsumerGroupImage::default()),
@@ -72,7 +72,7 @@ impl GroupShard {
     }
 
     /// Handles a ConsumerGroupHeartbeat.
-    pub(crate) fn consumer_heartbeat(
+    pub(crate) fn handle_consumer_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -82,14 +82,14 @@ impl GroupShard {
     ) {
         let result = match heartbeat.epoch {
             LEAVE_EPOCH | STATIC_LEAVE_EPOCH => self.on_consumer_leave(cx, context, id, heartbeat, token),
-            _ => self.on_consumer_heartbeat(cx, context, id, heartbeat, token),
+            _ => self.try_consumer_heartbeat(cx, context, id, heartbeat, token),
         };
-        if let Err(rejection) = result {
-            cx.respond(token, heartbeat_error_response(&rejection));
+        if let Err(error) = result {
+            cx.respond(token, heartbeat_error_response(&error));
         }
     }
 
-    fn on_consumer_heartbeat(
+    fn try_consumer_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -98,7 +98,7 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupError> {
         let has_new_topics = self.has_new_topics(context, id);
-        let mut update = self.consumer_update(cx, context, id);
+        let mut update = self.begin_consumer_update(cx, context, id);
         let is_new = update.image().member(&heartbeat.member).is_none();
         if self.shares.contains_key(id) {
             let message = format!("Group {id} is not a consumer group.");
@@ -119,7 +119,7 @@ impl GroupShard {
         let response = heartbeat_response(context, id, heartbeat, &result);
         let mut outcome = GroupOutcome::with_response(update.into_records(), token, response);
         outcome.events = after.events_since(before, id, &cause);
-        if let Some(waiting) = self.groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
+        if let Some(waiting) = self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
@@ -136,7 +136,7 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
     ) -> Result<(), GroupError> {
-        let group = self.groups.get(id);
+        let group = self.classic_groups.get(id);
         let is_streams = self.streams.contains_key(id);
         if heartbeat.epoch != 0 || is_streams {
             let reason = if group.is_some() || is_streams { "is not a consumer group" } else { "not found" };
@@ -162,28 +162,28 @@ impl GroupShard {
         context: &CoordinatorContext,
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
-        result: &HeartbeatResult,
+        result: &ConsumerHeartbeatResult,
     ) {
         let found = self.appended.group(id).and_then(|group| group.consumer.member(&heartbeat.member));
         let Some(member) = found.cloned() else { return };
         let Some(group) = self.consumers.get_mut(id) else { return };
-        group.set(
+        group.set_timer(
             &heartbeat.member,
             MemberTimer::Session,
             cx.now.plus_millis(context.group_timeouts(id).session_timeout_ms),
         );
-        group.clear(&heartbeat.member, MemberTimer::Join);
-        group.clear(&heartbeat.member, MemberTimer::Sync);
+        group.cancel_timer(&heartbeat.member, MemberTimer::Join);
+        group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
         group.set_acquiring(&heartbeat.member, result.is_acquiring);
         if result.current.state == MemberState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
             if result.has_state_changed {
                 // Each new revocation restarts the rebalance timeout.
-                group.clear(&heartbeat.member, MemberTimer::Revocation);
+                group.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
-            group.set_if_absent(&heartbeat.member, MemberTimer::Revocation, cx.now.plus_millis(timeout_ms));
+            group.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, cx.now.plus_millis(timeout_ms));
         } else {
-            group.clear(&heartbeat.member, MemberTimer::Revocation);
+            group.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
         }
         self.reschedule(id);
     }
@@ -203,13 +203,13 @@ impl GroupShard {
         let response = ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(text(&heartbeat.member)))
             .with_member_epoch(heartbeat.epoch);
-        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
-            let mut update = self.consumer_update(cx, context, id);
+            let mut update = self.begin_consumer_update(cx, context, id);
             heartbeat::leave_temporarily(&mut update, &member);
             let records = update.into_records();
             if let Some(group) = self.consumers.get_mut(id) {
-                group.clear(&member, MemberTimer::Revocation);
+                group.cancel_timer(&member, MemberTimer::Revocation);
             }
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
         } else {
@@ -227,15 +227,15 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupFollowUp>,
+        follow_ups: Vec<GroupPostCommit>,
     ) {
-        let mut update = self.consumer_update(cx, context, id);
+        let mut update = self.begin_consumer_update(cx, context, id);
         let before = progress(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade(id, update, members);
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
             let cause = format!("{cause}, the last member of the consumer protocol");
-            self.with_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
         heartbeat::fence_members(&mut update, members);
@@ -246,7 +246,7 @@ impl GroupShard {
         self.clear_member_timers(GroupKind::Consumer, id, members);
     }
 
-    /// Notes that the topics were checked and the group epoch changed. If the records could not be written, the next
+    /// Records that the topics were checked and the group epoch changed. If the records could not be written, the next
     /// decision has to check the topics again.
     fn record_epoch_change(
         &mut self,
@@ -264,7 +264,7 @@ impl GroupShard {
             group.mark_topics_checked(context.env.image.end_offset);
         }
         if after > before {
-            group.record_rebalance(Rebalance { at: cx.now, generation: before, cause });
+            group.record_rebalance(RebalanceInfo { at: cx.now, generation: before, cause });
         }
     }
 
@@ -274,10 +274,10 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
-        join: &JoinParams,
+        join: &JoinGroupParams,
     ) {
         let has_new_topics = self.has_new_topics(context, id);
-        let mut update = self.consumer_update(cx, context, id);
+        let mut update = self.begin_consumer_update(cx, context, id);
         let before = progress(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
@@ -292,21 +292,21 @@ impl GroupShard {
         };
         let response = responses::join_response(
             join.request,
-            JoinResult {
+            JoinGroupResult {
                 generation: current.epoch,
                 protocol_type: Some(CONSUMER_PROTOCOL_TYPE),
                 protocol: join.protocols.first().map(|(name, _)| &**name),
                 member,
-                ..JoinResult::default()
+                ..JoinGroupResult::default()
             },
         );
         if migration::may_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id) {
             // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
             let records = migration::downgrade(id, update, &[]);
-            let follow_ups = vec![GroupFollowUp::Respond { token: join.request.token, response: response.into() }];
+            let follow_ups = vec![GroupPostCommit::Respond { token: join.request.token, response: response.into() }];
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
             let cause = format!("{member} joined, and no member uses the consumer protocol any more");
-            self.with_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
+            self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
         let after = progress(update.image());
@@ -315,10 +315,10 @@ impl GroupShard {
         self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
-            group.clear(member, MemberTimer::Join);
-            group.clear(member, MemberTimer::Revocation);
-            group.set(member, MemberTimer::Session, cx.now.plus_millis(join.session_timeout_ms));
-            group.set(member, MemberTimer::Sync, cx.now.plus_millis(join.rebalance_timeout_ms));
+            group.cancel_timer(member, MemberTimer::Join);
+            group.cancel_timer(member, MemberTimer::Revocation);
+            group.set_timer(member, MemberTimer::Session, cx.now.plus_millis(join.session_timeout_ms));
+            group.set_timer(member, MemberTimer::Sync, cx.now.plus_millis(join.rebalance_timeout_ms));
         }
         self.reschedule(id);
     }
@@ -332,7 +332,7 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
-        sync: &SyncParams,
+        sync: &SyncGroupParams,
     ) -> Result<(), ErrorCode> {
         let image = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId)?;
         let (member, classic_member) =
@@ -344,7 +344,7 @@ impl GroupShard {
             self.set_timer(id, &sync.member, MemberTimer::Join, until);
             return Err(ErrorCode::RebalanceInProgress);
         }
-        let assigned = image.current(&sync.member).assigned;
+        let assigned = image.current_assignment(&sync.member).assigned;
         let assignment = classic_conversion::write_assignment(&assigned, context.env.image);
         let response = responses::sync_response(
             sync.request.version,
@@ -354,8 +354,8 @@ impl GroupShard {
             assignment,
         );
         if let Some(group) = self.consumers.get_mut(id) {
-            group.clear(&sync.member, MemberTimer::Sync);
-            group.set(&sync.member, MemberTimer::Session, session);
+            group.cancel_timer(&sync.member, MemberTimer::Sync);
+            group.set_timer(&sync.member, MemberTimer::Session, session);
         }
         self.reschedule(id);
         self.apply_outcome(cx, context, GroupOutcome::with_response(Vec::new(), sync.request.token, response));
@@ -380,7 +380,7 @@ impl GroupShard {
         let until = cx.now.plus_millis(non_negative_ms(consumer_member.rebalance_timeout_ms));
         let must_rejoin = classic::must_rejoin(image, member);
         if let Some(group) = self.consumers.get_mut(id) {
-            group.set(member, MemberTimer::Session, session);
+            group.set_timer(member, MemberTimer::Session, session);
         }
         if must_rejoin {
             self.set_timer(id, member, MemberTimer::Join, until);
@@ -391,7 +391,7 @@ impl GroupShard {
 
     fn set_timer(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
         if let Some(group) = self.consumers.get_mut(id) {
-            group.set_if_absent(member, timer, until);
+            group.set_timer_if_absent(member, timer, until);
         }
         self.reschedule(id);
     }
@@ -417,7 +417,7 @@ impl GroupShard {
             removed.extend(found.ok().filter(|found| !removed.contains(found)));
         }
         let (token, response) = build_response(&errors);
-        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         if removed.is_empty() {
             return self.apply_outcome(cx, context, GroupOutcome { follow_ups, ..GroupOutcome::default() });
         }
@@ -428,7 +428,7 @@ impl GroupShard {
     /// The tombstones of an empty consumer group that a classic one replaces.
     pub(in crate::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
         let image = self.appended.group(id).map(|group| &group.consumer).filter(|image| !image.has_no_records());
-        let consumer = |record: ConsumerRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
+        let consumer = |record: ConsumerGroupRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
         image.map(ConsumerGroupImage::tombstones).unwrap_or_default().into_iter().map(consumer).collect()
     }
 }
@@ -441,7 +441,7 @@ fn heartbeat_response(
     context: &CoordinatorContext,
     group: &str,
     heartbeat: &ConsumerHeartbeat,
-    result: &HeartbeatResult,
+    result: &ConsumerHeartbeatResult,
 ) -> ConsumerGroupHeartbeatResponse {
     let heartbeat_interval_ms = context.group_timeouts(group).heartbeat_interval_ms;
     ConsumerGroupHeartbeatResponse::default()
@@ -451,7 +451,7 @@ fn heartbeat_response(
         .with_assignment(result.assignment.as_ref().map(assignment_to_wire))
 }
 
-fn assignment_to_wire(partitions: &Partitions) -> Assignment {
+fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
     let topics = partitions.iter().map(|(topic, numbers)| {
         TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
     });
@@ -459,13 +459,13 @@ fn assignment_to_wire(partitions: &Partitions) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(rejection: &GroupError) -> ConsumerGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default()
-        .with_error_code(rejection.error.code())
-        .with_error_message(Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()))
+        .with_error_code(error.error.code())
+        .with_error_message(Some(text(&error.message)).filter(|_| !error.message.is_empty()))
 }
 
 /// The response to a rejected SyncGroup.
-pub fn sync_error_response(sync: &SyncParams, error: ErrorCode) -> SyncGroupResponse {
+pub fn sync_error_response(sync: &SyncGroupParams, error: ErrorCode) -> SyncGroupResponse {
     responses::sync_response(sync.request.version, error, None, None, Bytes::new())
 }

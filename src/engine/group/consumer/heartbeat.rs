@@ -5,12 +5,12 @@
 //! member is replaced only after it has left.
 //!
 //! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new partitions has not revoked
-//! them (`is_taking_up`).
+//! them (`is_acquiring`).
 
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
 use crate::group::consumer::record::{
-    ConsumerMember, ConsumerRecord, CurrentAssignment, MemberState, Partitions, iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, MemberState, PartitionSet, iter_partitions,
 };
 use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError};
 use kafkarium_protocol::error::ErrorCode;
@@ -21,10 +21,10 @@ pub const LEAVE_EPOCH: i32 = -1;
 
 /// The content of a heartbeat response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HeartbeatResult {
+pub struct ConsumerHeartbeatResult {
     pub epoch: i32,
     /// Its new assignment, if that has changed.
-    pub assignment: Option<Partitions>,
+    pub assignment: Option<PartitionSet>,
     /// Its state in the coordinator.
     pub current: CurrentAssignment,
     /// Whether its state has changed.
@@ -42,35 +42,35 @@ pub fn handle_heartbeat(
     heartbeat: &ConsumerHeartbeat,
     has_new_topics: bool,
     has_waited: bool,
-) -> Result<HeartbeatResult, GroupError> {
+) -> Result<ConsumerHeartbeatResult, GroupError> {
     let config = update.env().config;
     let is_known = update.image().member(&heartbeat.member).is_some();
-    if heartbeat.epoch == 0 && !is_known && update.image().size() >= config.group_consumer_max_size {
+    if heartbeat.epoch == 0 && !is_known && update.image().member_count() >= config.group_consumer_max_size {
         let max_size = config.group_consumer_max_size;
         let message = format!("The consumer group has reached its maximum capacity of {max_size} members.");
         return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
     }
     validate_member(update, heartbeat)?;
-    let before = update.image().current(&heartbeat.member);
+    let before = update.image().current_assignment(&heartbeat.member);
     let has_changed = update.update_member(&heartbeat.member, updated_member(update.image(), heartbeat));
     if has_changed || has_new_topics {
         update.refresh_subscriptions(has_changed, Some(heartbeat))?;
     }
     update.update_target_assignment();
-    let lacks = |owned| is_acquiring(&before, &update.image().target(&heartbeat.member), owned);
-    let is_acquiring = !has_waited && heartbeat.acknowledged().is_some_and(lacks);
+    let lacks = |owned| is_acquiring(&before, &update.image().target_assignment(&heartbeat.member), owned);
+    let is_acquiring = !has_waited && heartbeat.acknowledged_partitions().is_some_and(lacks);
     let current =
         if is_acquiring { before.clone() } else { update.reconcile(&heartbeat.member, heartbeat.owned.as_ref()) };
-    let sends_assignment = heartbeat.epoch == 0 || heartbeat.is_full() || current.assigned != before.assigned;
+    let sends_assignment = heartbeat.epoch == 0 || heartbeat.has_all_fields() || current.assigned != before.assigned;
     let assignment = sends_assignment.then(|| current.assigned.clone());
     let has_state_changed = current != before;
-    Ok(HeartbeatResult { epoch: current.epoch, assignment, current, has_state_changed, is_acquiring })
+    Ok(ConsumerHeartbeatResult { epoch: current.epoch, assignment, current, has_state_changed, is_acquiring })
 }
 
 /// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
 /// acknowledges the partitions whose topic names it knows, maybe none. It takes over the others when it has the names.
 /// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
-fn is_acquiring(current: &CurrentAssignment, target: &Partitions, owned: &Partitions) -> bool {
+fn is_acquiring(current: &CurrentAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
     let to_revoke = difference(&current.assigned, target);
     current.state != MemberState::UnrevokedPartitions
         && difference(&to_revoke, owned) == to_revoke
@@ -87,7 +87,11 @@ fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbe
         if update.image().member(&heartbeat.member).is_none() {
             return Err(unknown_member_error(&heartbeat.member));
         }
-        return check_epoch(&update.image().current(&heartbeat.member), heartbeat.epoch, heartbeat.owned.as_ref());
+        return check_epoch(
+            &update.image().current_assignment(&heartbeat.member),
+            heartbeat.epoch,
+            heartbeat.owned.as_ref(),
+        );
     };
     let holder = update.image().static_member(instance).cloned();
     match holder {
@@ -96,7 +100,7 @@ fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbe
         Some(holder) if holder == heartbeat.member && joins => Ok(()),
         Some(holder) if joins => {
             let is_classic = update.image().member(&holder).is_some_and(|member| member.classic.is_some());
-            if !is_classic && !may_be_replaced(&update.image().current(&holder)) {
+            if !is_classic && !may_be_replaced(&update.image().current_assignment(&holder)) {
                 let message = format!(
                     "Static member {} with instance id {instance} cannot join the group because the instance id is \
                      owned by {holder} member.",
@@ -109,7 +113,7 @@ fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbe
         }
         Some(holder) => {
             check_instance(&holder, &heartbeat.member, instance)?;
-            check_epoch(&update.image().current(&holder), heartbeat.epoch, heartbeat.owned.as_ref())
+            check_epoch(&update.image().current_assignment(&holder), heartbeat.epoch, heartbeat.owned.as_ref())
         }
     }
 }
@@ -137,7 +141,7 @@ fn check_instance(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Resul
 
 /// Checks a member's epoch. The previous epoch is valid if all owned partitions are still assigned: then the response
 /// with the new epoch was lost.
-fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&Partitions>) -> Result<(), GroupError> {
+fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&PartitionSet>) -> Result<(), GroupError> {
     let fenced = |which: &str| {
         let message = format!(
             "The consumer group member has a {which} member epoch ({epoch}) than the one known by the group \
@@ -159,7 +163,7 @@ fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&Partition
 }
 
 /// The member with the changes of a heartbeat.
-fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> ConsumerMember {
+fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> ConsumerGroupMember {
     let mut member = image.member(&heartbeat.member).map(|member| (**member).clone()).unwrap_or_default();
     if image.member(&heartbeat.member).is_none() {
         member.rebalance_timeout_ms = -1;
@@ -206,16 +210,16 @@ pub fn leaving_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat)
 
 /// A static member leaves temporarily: it keeps its partitions until its session expires.
 pub fn leave_temporarily(update: &mut ConsumerGroupUpdate, id: &Arc<str>) {
-    let current = update.image().current(id);
+    let current = update.image().current_assignment(id);
     // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
     let assignment_epochs = iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
     let current = CurrentAssignment {
         epoch: STATIC_LEAVE_EPOCH,
-        pending_revocation: Partitions::new(),
+        pending_revocation: PartitionSet::new(),
         assignment_epochs,
         ..current
     };
-    update.push(ConsumerRecord::Current(Arc::clone(id), Some(current)));
+    update.push(ConsumerGroupRecord::Current(Arc::clone(id), Some(current)));
 }
 
 /// Removes members and their assignments, and raises the group epoch.

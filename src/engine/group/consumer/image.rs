@@ -6,7 +6,7 @@
 
 use crate::group::apply_entry;
 use crate::group::consumer::record::{
-    ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, Partitions, ResolvedRegex,
+    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberState, PartitionSet, ResolvedRegex,
     iter_partitions,
 };
 use kafkarium_protocol::ids::TopicId;
@@ -48,9 +48,9 @@ impl ConsumerGroupState {
 pub struct ConsumerGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
-    members: BTreeMap<Arc<str>, Arc<ConsumerMember>>,
-    targets: BTreeMap<Arc<str>, Arc<Partitions>>,
-    currents: BTreeMap<Arc<str>, Arc<CurrentAssignment>>,
+    members: BTreeMap<Arc<str>, Arc<ConsumerGroupMember>>,
+    targets: BTreeMap<Arc<str>, Arc<PartitionSet>>,
+    assignments: BTreeMap<Arc<str>, Arc<CurrentAssignment>>,
     regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
     owners: BTreeMap<(TopicId, i32), Arc<str>>,
 }
@@ -81,15 +81,15 @@ impl ConsumerGroupImage {
     }
 
     /// Its members, by id.
-    pub fn members(&self) -> impl ExactSizeIterator<Item = (&Arc<str>, &Arc<ConsumerMember>)> {
+    pub fn members(&self) -> impl ExactSizeIterator<Item = (&Arc<str>, &Arc<ConsumerGroupMember>)> {
         self.members.iter()
     }
 
-    pub fn size(&self) -> usize {
+    pub fn member_count(&self) -> usize {
         self.members.len()
     }
 
-    pub fn member(&self, member: &str) -> Option<&Arc<ConsumerMember>> {
+    pub fn member(&self, member: &str) -> Option<&Arc<ConsumerGroupMember>> {
         self.members.get(member)
     }
 
@@ -100,31 +100,31 @@ impl ConsumerGroupImage {
     }
 
     /// A member's target assignment.
-    pub fn target(&self, member: &str) -> Partitions {
+    pub fn target_assignment(&self, member: &str) -> PartitionSet {
         self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()
     }
 
     /// The target assignments of all members.
-    pub fn targets(&self) -> impl Iterator<Item = (&Arc<str>, &Partitions)> {
+    pub fn targets(&self) -> impl Iterator<Item = (&Arc<str>, &PartitionSet)> {
         self.targets.iter().map(|(member, target)| (member, &**target))
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> CurrentAssignment {
-        self.currents.get(member).map(|current| (**current).clone()).unwrap_or_default()
+    pub fn current_assignment(&self, member: &str) -> CurrentAssignment {
+        self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     pub fn member_epoch(&self, member: &str) -> i32 {
-        self.currents.get(member).map_or(0, |current| current.epoch)
+        self.assignments.get(member).map_or(0, |current| current.epoch)
     }
 
     /// The epoch in which a member got a partition that it owns or has to revoke.
     pub fn assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
-        self.currents.get(member)?.assignment_epochs.get(&partition).copied()
+        self.assignments.get(member)?.assignment_epochs.get(&partition).copied()
     }
 
     /// The member that owns a partition or still has to revoke it.
-    pub fn owner(&self, topic: TopicId, partition: i32) -> Option<&Arc<str>> {
+    pub fn partition_owner(&self, topic: TopicId, partition: i32) -> Option<&Arc<str>> {
         self.owners.get(&(topic, partition))
     }
 
@@ -134,13 +134,13 @@ impl ConsumerGroupImage {
     }
 
     /// The topics of a regular expression.
-    pub fn regex(&self, regex: &str) -> Option<&Arc<ResolvedRegex>> {
+    pub fn resolved_regex(&self, regex: &str) -> Option<&Arc<ResolvedRegex>> {
         self.regexes.get(regex)
     }
 
     /// Whether a member has its target assignment.
     pub fn is_reconciled(&self, member: &str) -> bool {
-        self.currents
+        self.assignments
             .get(member)
             .is_some_and(|current| current.state == MemberState::Stable && current.epoch == self.target_epoch())
     }
@@ -163,40 +163,40 @@ impl ConsumerGroupImage {
         self.members.values().any(|member| self.subscribes(member, topic))
     }
 
-    fn subscribes(&self, member: &ConsumerMember, topic: &str) -> bool {
+    fn subscribes(&self, member: &ConsumerGroupMember, topic: &str) -> bool {
         let by_regex = || member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.contains(topic) || by_regex().is_some_and(|resolved| resolved.topics.contains(topic))
     }
 
     /// The names of all topics that a member subscribes to.
-    pub fn subscribed_topics<'a>(&'a self, member: &'a ConsumerMember) -> impl Iterator<Item = &'a Arc<str>> {
+    pub fn subscribed_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
         let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
     }
 
     /// The tombstones of all its records.
-    pub fn tombstones(&self) -> Vec<ConsumerRecord> {
+    pub fn tombstones(&self) -> Vec<ConsumerGroupRecord> {
         let mut records = Vec::new();
-        records.extend(self.currents.keys().map(|member| ConsumerRecord::Current(Arc::clone(member), None)));
-        records.extend(self.targets.keys().map(|member| ConsumerRecord::Target(Arc::clone(member), None)));
-        records.extend(self.members.keys().map(|member| ConsumerRecord::Member(Arc::clone(member), None)));
-        records.extend(self.regexes.keys().map(|regex| ConsumerRecord::Regex(Arc::clone(regex), None)));
-        records.push(ConsumerRecord::TargetEpoch(None));
-        records.push(ConsumerRecord::Epoch(None));
+        records.extend(self.assignments.keys().map(|member| ConsumerGroupRecord::Current(Arc::clone(member), None)));
+        records.extend(self.targets.keys().map(|member| ConsumerGroupRecord::Target(Arc::clone(member), None)));
+        records.extend(self.members.keys().map(|member| ConsumerGroupRecord::Member(Arc::clone(member), None)));
+        records.extend(self.regexes.keys().map(|regex| ConsumerGroupRecord::Regex(Arc::clone(regex), None)));
+        records.push(ConsumerGroupRecord::TargetEpoch(None));
+        records.push(ConsumerGroupRecord::Epoch(None));
         records
     }
 
     /// Applies a record.
-    pub fn apply(&mut self, record: &ConsumerRecord) {
+    pub fn apply(&mut self, record: &ConsumerGroupRecord) {
         match record {
-            ConsumerRecord::Epoch(epoch) => self.epoch = *epoch,
-            ConsumerRecord::TopicPartitions => {}
-            ConsumerRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ConsumerRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
-            ConsumerRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
-            ConsumerRecord::Regex(regex, value) => apply_entry(&mut self.regexes, regex, value.as_ref()),
-            ConsumerRecord::Current(member, value) => {
-                let before = self.currents.get(member).cloned();
+            ConsumerGroupRecord::Epoch(epoch) => self.epoch = *epoch,
+            ConsumerGroupRecord::TopicPartitions => {}
+            ConsumerGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
+            ConsumerGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
+            ConsumerGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            ConsumerGroupRecord::Regex(regex, value) => apply_entry(&mut self.regexes, regex, value.as_ref()),
+            ConsumerGroupRecord::Current(member, value) => {
+                let before = self.assignments.get(member).cloned();
                 for key in before.iter().flat_map(|current| held_partitions(current)) {
                     // In a compacted log, another member may already own it.
                     if self.owners.get(&key).is_some_and(|owner| owner == member) {
@@ -206,7 +206,7 @@ impl ConsumerGroupImage {
                 for key in value.iter().flat_map(held_partitions) {
                     self.owners.insert(key, Arc::clone(member));
                 }
-                apply_entry(&mut self.currents, member, value.as_ref());
+                apply_entry(&mut self.assignments, member, value.as_ref());
             }
         }
     }
@@ -225,9 +225,9 @@ mod tests {
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
-    fn assignment_record(member: &str, numbers: &[i32]) -> ConsumerRecord {
-        let assigned = Partitions::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
-        ConsumerRecord::Current(
+    fn assignment_record(member: &str, numbers: &[i32]) -> ConsumerGroupRecord {
+        let assigned = PartitionSet::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
+        ConsumerGroupRecord::Current(
             Arc::from(member),
             Some(CurrentAssignment { epoch: 1, assigned, ..CurrentAssignment::default() }),
         )
@@ -240,20 +240,20 @@ mod tests {
         // The records between were compacted away.
         image.apply(&assignment_record("b", &[1]));
         image.apply(&assignment_record("a", &[0]));
-        assert_eq!(image.owner(TOPIC, 0).map(|owner| &**owner), Some("a"));
-        assert_eq!(image.owner(TOPIC, 1).map(|owner| &**owner), Some("b"));
-        image.apply(&ConsumerRecord::Current(Arc::from("b"), None));
-        assert_eq!(image.owner(TOPIC, 1), None);
+        assert_eq!(image.partition_owner(TOPIC, 0).map(|owner| &**owner), Some("a"));
+        assert_eq!(image.partition_owner(TOPIC, 1).map(|owner| &**owner), Some("b"));
+        image.apply(&ConsumerGroupRecord::Current(Arc::from("b"), None));
+        assert_eq!(image.partition_owner(TOPIC, 1), None);
     }
 
     #[test]
     fn after_its_tombstones_nothing_is_left() {
         let mut image = ConsumerGroupImage::default();
         let member = || Arc::from("a");
-        image.apply(&ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })));
-        image.apply(&ConsumerRecord::Member(member(), Some(ConsumerMember::default())));
-        image.apply(&ConsumerRecord::TargetEpoch(Some(3)));
-        image.apply(&ConsumerRecord::Target(member(), Some(Partitions::new())));
+        image.apply(&ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 3, metadata_hash: 9 })));
+        image.apply(&ConsumerGroupRecord::Member(member(), Some(ConsumerGroupMember::default())));
+        image.apply(&ConsumerGroupRecord::TargetEpoch(Some(3)));
+        image.apply(&ConsumerGroupRecord::Target(member(), Some(PartitionSet::new())));
         image.apply(&assignment_record("a", &[4]));
         assert_eq!(image.state(), ConsumerGroupState::Reconciling);
         for record in image.tombstones() {

@@ -4,16 +4,17 @@
 //!
 //! Invariant: members keep their partitions. The records of both groups change in one append.
 
-use crate::config::{ClusterConfig, MigrationPolicy};
+use crate::config::{ClusterConfig, GroupMigrationPolicy};
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{
-    ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, iter_partitions,
+    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberState,
+    iter_partitions,
 };
 use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
 use crate::group::member::ClassicGroupMember;
-use crate::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::record::{ClassicGroupMetadata, GroupRecord, MemberMetadata};
 use bytes::Bytes;
 use kafkarium_protocol::consumer_protocol::{decode_subscription, has_user_data};
 use kafkarium_protocol::error::ErrorCode;
@@ -30,7 +31,7 @@ const ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-stic
 /// `GROUP_ID_NOT_FOUND`: no consumer group has that name.
 pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupError> {
     let policy = config.group_consumer_migration_policy;
-    let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Upgrade)
+    let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Upgrade)
         && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
         && group.members().count() <= config.group_consumer_max_size;
     if is_allowed {
@@ -57,7 +58,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
     }
     update.delete_classic_group();
     let epoch = group.generation();
-    update.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
+    update.push(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash: 0 })));
     let assignments = group.members().map(|member| read_assignment(&member.assignment, update.env().metadata));
     let mut taken: BTreeSet<(TopicId, i32)> =
         assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
@@ -89,7 +90,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
             assigned: assigned.clone(),
             ..CurrentAssignment::default()
         };
-        let converted = ConsumerMember {
+        let converted = ConsumerGroupMember {
             instance: member.instance.clone(),
             rack: None,
             client_id: Arc::clone(&member.client_id),
@@ -100,11 +101,11 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
             assignor: None,
             classic: Some(to_classic_member(member)),
         };
-        update.push(ConsumerRecord::Member(Arc::clone(&member.id), Some(converted)));
-        update.push(ConsumerRecord::Target(Arc::clone(&member.id), Some(assigned)));
-        update.push(ConsumerRecord::Current(Arc::clone(&member.id), Some(current)));
+        update.push(ConsumerGroupRecord::Member(Arc::clone(&member.id), Some(converted)));
+        update.push(ConsumerGroupRecord::Target(Arc::clone(&member.id), Some(assigned)));
+        update.push(ConsumerGroupRecord::Current(Arc::clone(&member.id), Some(current)));
     }
-    update.push(ConsumerRecord::TargetEpoch(Some(epoch)));
+    update.push(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
     Ok(())
 }
 
@@ -112,8 +113,11 @@ fn clamp_to_i32(milliseconds: u64) -> i32 {
     i32::try_from(milliseconds).unwrap_or(i32::MAX)
 }
 
-fn to_classic_member(member: &ClassicGroupMember) -> ClassicMember {
-    ClassicMember { session_timeout_ms: clamp_to_i32(member.session_timeout_ms), protocols: member.protocols.clone() }
+fn to_classic_member(member: &ClassicGroupMember) -> ClassicMemberMetadata {
+    ClassicMemberMetadata {
+        session_timeout_ms: clamp_to_i32(member.session_timeout_ms),
+        protocols: member.protocols.clone(),
+    }
 }
 
 /// Whether a consumer group becomes a classic one without some of its members: others are left, and all of them use the
@@ -121,10 +125,10 @@ fn to_classic_member(member: &ClassicGroupMember) -> ClassicMember {
 pub fn may_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &ClusterConfig) -> bool {
     let policy = config.group_consumer_migration_policy;
     let mut left = image.members().filter(|(id, _)| !without.contains(id)).peekable();
-    let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade);
+    let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Downgrade);
     is_allowed
         && left.peek().is_some()
-        && image.size() - without.len() <= config.group_max_size
+        && image.member_count() - without.len() <= config.group_max_size
         && left.all(|(_, member)| member.classic.is_some())
 }
 
@@ -134,13 +138,13 @@ pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<s
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };
     records.extend(image.tombstones().into_iter().map(consumer));
-    let left: Vec<(&Arc<str>, &ConsumerMember, &ClassicMember)> = image
+    let left: Vec<(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)> = image
         .members()
         .filter(|(id, _)| !without.contains(id))
         .filter_map(|(id, member)| Some((id, &**member, member.classic.as_ref()?)))
         .collect();
     let protocol = common_protocol(&left);
-    let member = |(id, member, classic): &(&Arc<str>, &ConsumerMember, &ClassicMember)| {
+    let member = |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
         let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
         let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
         MemberMetadata {
@@ -151,10 +155,10 @@ pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<s
             rebalance_timeout_ms: member.rebalance_timeout_ms,
             session_timeout_ms: classic.session_timeout_ms,
             subscription,
-            assignment: write_assignment(&image.current(id).assigned, env.metadata),
+            assignment: write_assignment(&image.current_assignment(id).assigned, env.metadata),
         }
     };
-    let value = GroupMetadata {
+    let value = ClassicGroupMetadata {
         protocol_type: Arc::from(CONSUMER_PROTOCOL_TYPE),
         generation: image.epoch(),
         protocol: protocol.clone(),
@@ -167,8 +171,9 @@ pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<s
 }
 
 /// The first protocol of the first member that all members support.
-fn common_protocol(members: &[(&Arc<str>, &ConsumerMember, &ClassicMember)]) -> Option<Arc<str>> {
-    let supports = |classic: &ClassicMember, name: &Arc<str>| classic.protocols.iter().any(|(other, _)| other == name);
+fn common_protocol(members: &[(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)]) -> Option<Arc<str>> {
+    let supports =
+        |classic: &ClassicMemberMetadata, name: &Arc<str>| classic.protocols.iter().any(|(other, _)| other == name);
     let (_, _, first) = members.first()?;
     let names = first.protocols.iter().map(|(name, _): &(Arc<str>, Bytes)| name);
     names.into_iter().find(|name| members.iter().all(|(_, _, classic)| supports(classic, name))).cloned()

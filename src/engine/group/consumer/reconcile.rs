@@ -4,22 +4,22 @@
 //! Invariant: a partition is assigned to a member only when no other member owns it or still has to revoke it. So no
 //! partition has two owners.
 
-use crate::group::consumer::record::{AssignmentEpochs, CurrentAssignment, MemberState, Partitions, iter_partitions};
+use crate::group::consumer::record::{AssignmentEpochs, CurrentAssignment, MemberState, PartitionSet, iter_partitions};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
 
 /// The input of a step.
-pub struct ReconcileStep<'a> {
+pub struct AssignmentReconciler<'a> {
     pub target_epoch: i32,
     /// The member's target assignment.
-    pub target: &'a Partitions,
+    pub target: &'a PartitionSet,
     /// The partitions that the member reports to own; `None` if it reports none.
-    pub owned: Option<&'a Partitions>,
+    pub owned: Option<&'a PartitionSet>,
     /// Whether any member, also this one, owns a partition or has to revoke it.
     pub is_held: &'a dyn Fn(TopicId, i32) -> bool,
 }
 
-impl ReconcileStep<'_> {
+impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
     pub fn apply(&self, current: &CurrentAssignment) -> CurrentAssignment {
         match current.state {
@@ -33,7 +33,7 @@ impl ReconcileStep<'_> {
     }
 
     /// Whether the member still owns any of these. If it did not report its partitions, it may.
-    fn still_owns(&self, partitions: &Partitions) -> bool {
+    fn still_owns(&self, partitions: &PartitionSet) -> bool {
         let Some(owned) = self.owned else { return true };
         partitions.iter().any(|(topic, numbers)| owned.get(topic).is_some_and(|has| !has.is_disjoint(numbers)))
     }
@@ -53,7 +53,7 @@ impl ReconcileStep<'_> {
                 assignment_epochs,
             };
         }
-        let (free, is_waiting) = self.split_free(&difference(self.target, &retained), &current.pending_revocation);
+        let (free, is_waiting) = self.free_partitions(&difference(self.target, &retained), &current.pending_revocation);
         let mut assigned = retained;
         for (topic, numbers) in free {
             assigned.entry(topic).or_default().extend(numbers);
@@ -64,7 +64,7 @@ impl ReconcileStep<'_> {
             state: if is_waiting { MemberState::UnreleasedPartitions } else { MemberState::Stable },
             assignment_epochs: self.assignment_epochs(current, iter_partitions(&assigned)),
             assigned,
-            pending_revocation: Partitions::new(),
+            pending_revocation: PartitionSet::new(),
         }
     }
 
@@ -82,8 +82,8 @@ impl ReconcileStep<'_> {
     }
 
     /// The missing partitions that no other member owns, and whether there are others.
-    fn split_free(&self, missing: &Partitions, revoked: &Partitions) -> (Partitions, bool) {
-        let mut free = Partitions::new();
+    fn free_partitions(&self, missing: &PartitionSet, revoked: &PartitionSet) -> (PartitionSet, bool) {
+        let mut free = PartitionSet::new();
         let mut is_waiting = false;
         for (topic, numbers) in missing {
             let is_revoked = |number| revoked.get(topic).is_some_and(|numbers| numbers.contains(number));
@@ -98,7 +98,7 @@ impl ReconcileStep<'_> {
     }
 }
 
-fn intersection(a: &Partitions, b: &Partitions) -> Partitions {
+fn intersection(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
     let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
         let both: BTreeSet<i32> = numbers.intersection(b.get(topic)?).copied().collect();
         (!both.is_empty()).then_some((*topic, both))
@@ -107,7 +107,7 @@ fn intersection(a: &Partitions, b: &Partitions) -> Partitions {
 }
 
 /// The partitions in the first set that are not in the second.
-pub fn difference(a: &Partitions, b: &Partitions) -> Partitions {
+pub fn difference(a: &PartitionSet, b: &PartitionSet) -> PartitionSet {
     let keep = |(topic, numbers): (&TopicId, &BTreeSet<i32>)| {
         let left: BTreeSet<i32> = match b.get(topic) {
             Some(others) => numbers.difference(others).copied().collect(),
@@ -125,9 +125,9 @@ mod tests {
 
     const TOPIC: TopicId = TopicId(Uuid::from_u128(1));
 
-    fn partition_set(numbers: &[i32]) -> Partitions {
+    fn partition_set(numbers: &[i32]) -> PartitionSet {
         let numbers: BTreeSet<i32> = numbers.iter().copied().collect();
-        if numbers.is_empty() { Partitions::new() } else { Partitions::from([(TOPIC, numbers)]) }
+        if numbers.is_empty() { PartitionSet::new() } else { PartitionSet::from([(TOPIC, numbers)]) }
     }
 
     fn stable(epoch: i32, numbers: &[i32]) -> CurrentAssignment {
@@ -155,7 +155,7 @@ mod tests {
         let owned = owned.map(partition_set);
         let is_held = |_: TopicId, number: i32| held.contains(&number);
         let target = partition_set(target);
-        ReconcileStep { target_epoch, target: &target, owned: owned.as_ref(), is_held: &is_held }.apply(current)
+        AssignmentReconciler { target_epoch, target: &target, owned: owned.as_ref(), is_held: &is_held }.apply(current)
     }
 
     #[test]

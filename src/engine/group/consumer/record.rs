@@ -4,7 +4,9 @@
 //! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and ignored. Kafka uses
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
+use crate::coordinator::fields::{
+    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
@@ -23,7 +25,7 @@ const REGEX_KEY: i16 = 16;
 const VALUE_VERSION: i16 = 0;
 
 /// Partitions by topic. Each topic has at least one.
-pub type Partitions = BTreeMap<TopicId, BTreeSet<i32>>;
+pub type PartitionSet = BTreeMap<TopicId, BTreeSet<i32>>;
 
 /// The group epoch, with a hash of its topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,7 +38,7 @@ pub struct GroupEpoch {
 
 /// The classic protocol's fields of a member that uses it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClassicMember {
+pub struct ClassicMemberMetadata {
     /// The session timeout, in milliseconds.
     pub session_timeout_ms: i32,
     /// The supported protocols, with the member's metadata for each.
@@ -45,7 +47,7 @@ pub struct ClassicMember {
 
 /// A member and its subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ConsumerMember {
+pub struct ConsumerGroupMember {
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
     pub rack: Option<Arc<str>>,
@@ -60,7 +62,7 @@ pub struct ConsumerMember {
     /// The requested assignor.
     pub assignor: Option<Arc<str>>,
     /// Its fields of the classic protocol, if it uses that.
-    pub classic: Option<ClassicMember>,
+    pub classic: Option<ClassicMemberMetadata>,
 }
 
 /// A member's progress towards its target (`MemberState`).
@@ -78,7 +80,7 @@ pub enum MemberState {
 }
 
 impl MemberState {
-    pub(in crate::group) fn number(self) -> u8 {
+    pub(in crate::group) fn code(self) -> u8 {
         match self {
             MemberState::Stable => 0,
             MemberState::UnrevokedPartitions => 1,
@@ -87,7 +89,7 @@ impl MemberState {
         }
     }
 
-    pub(in crate::group) fn from_number(number: u8) -> MemberState {
+    pub(in crate::group) fn from_code(number: u8) -> MemberState {
         match number {
             0 => MemberState::Stable,
             1 => MemberState::UnrevokedPartitions,
@@ -107,9 +109,9 @@ pub struct CurrentAssignment {
     /// Its progress towards its target.
     pub state: MemberState,
     /// Partitions that it owns.
-    pub assigned: Partitions,
+    pub assigned: PartitionSet,
     /// Partitions that it has to revoke and may still use.
-    pub pending_revocation: Partitions,
+    pub pending_revocation: PartitionSet,
     /// The epoch in which it got each partition: from then on it may commit for it (KIP-1251).
     pub assignment_epochs: AssignmentEpochs,
 }
@@ -118,7 +120,7 @@ pub struct CurrentAssignment {
 pub type AssignmentEpochs = BTreeMap<(TopicId, i32), i32>;
 
 /// Partitions one by one.
-pub fn iter_partitions(partitions: &Partitions) -> impl Iterator<Item = (TopicId, i32)> {
+pub fn iter_partitions(partitions: &PartitionSet) -> impl Iterator<Item = (TopicId, i32)> {
     partitions.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)))
 }
 
@@ -135,34 +137,34 @@ pub struct ResolvedRegex {
 
 /// A record of a consumer group. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ConsumerRecord {
+pub enum ConsumerGroupRecord {
     Epoch(Option<GroupEpoch>),
     /// The partitions of its topics, from an older release.
     TopicPartitions,
-    Member(Arc<str>, Option<ConsumerMember>),
+    Member(Arc<str>, Option<ConsumerGroupMember>),
     TargetEpoch(Option<i32>),
     /// A member's target assignment.
-    Target(Arc<str>, Option<Partitions>),
+    Target(Arc<str>, Option<PartitionSet>),
     /// A member's current assignment.
     Current(Arc<str>, Option<CurrentAssignment>),
     /// A regular expression that members subscribe to.
     Regex(Arc<str>, Option<ResolvedRegex>),
 }
 
-impl ConsumerRecord {
+impl ConsumerGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 7] =
         [EPOCH_KEY, PARTITIONS_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, REGEX_KEY];
 
     pub fn key(&self, group: &str) -> Bytes {
         let (kind, name) = match self {
-            ConsumerRecord::Epoch(_) => (EPOCH_KEY, None),
-            ConsumerRecord::TopicPartitions => (PARTITIONS_KEY, None),
-            ConsumerRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
-            ConsumerRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
-            ConsumerRecord::Target(member, _) => (TARGET_KEY, Some(member)),
-            ConsumerRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
-            ConsumerRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
+            ConsumerGroupRecord::Epoch(_) => (EPOCH_KEY, None),
+            ConsumerGroupRecord::TopicPartitions => (PARTITIONS_KEY, None),
+            ConsumerGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
+            ConsumerGroupRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
+            ConsumerGroupRecord::Target(member, _) => (TARGET_KEY, Some(member)),
+            ConsumerGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
+            ConsumerGroupRecord::Regex(regex, _) => (REGEX_KEY, Some(regex)),
         };
         encode_key(kind, group, name)
     }
@@ -172,19 +174,19 @@ impl ConsumerRecord {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
         match self {
-            ConsumerRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
-            ConsumerRecord::TopicPartitions => return None,
-            ConsumerRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
-            ConsumerRecord::TargetEpoch(value) => {
+            ConsumerGroupRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
+            ConsumerGroupRecord::TopicPartitions => return None,
+            ConsumerGroupRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
+            ConsumerGroupRecord::TargetEpoch(value) => {
                 to.put_i32((*value)?);
                 put_varint(&mut to, 0);
             }
-            ConsumerRecord::Target(_, value) => {
+            ConsumerGroupRecord::Target(_, value) => {
                 write_partitions(&mut to, value.as_ref()?, None);
                 put_varint(&mut to, 0);
             }
-            ConsumerRecord::Current(_, value) => write_current(&mut to, value.as_ref()?),
-            ConsumerRecord::Regex(_, value) => {
+            ConsumerGroupRecord::Current(_, value) => write_current_assignment(&mut to, value.as_ref()?),
+            ConsumerGroupRecord::Regex(_, value) => {
                 let value = value.as_ref()?;
                 write_names(&mut to, &value.topics);
                 to.put_i64(value.version);
@@ -195,25 +197,25 @@ impl ConsumerRecord {
         Some(to.freeze())
     }
 
-    /// Reads a key of one of [`ConsumerRecord::KINDS`] (after its type and group) and its value.
+    /// Reads a key of one of [`ConsumerGroupRecord::KINDS`] (after its type and group) and its value.
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut FieldReader,
+        key: &mut RecordFieldReader,
         value: Option<&[u8]>,
-    ) -> Result<ConsumerRecord, MalformedRecordError> {
-        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+    ) -> Result<ConsumerGroupRecord, MalformedRecordError> {
+        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
-            EPOCH_KEY => ConsumerRecord::Epoch(from.map(read_epoch).transpose()?),
-            PARTITIONS_KEY => ConsumerRecord::TopicPartitions,
-            MEMBER_KEY => ConsumerRecord::Member(key.string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => ConsumerRecord::TargetEpoch(from.map(read_target_epoch).transpose()?),
-            TARGET_KEY => ConsumerRecord::Target(key.string()?, from.map(read_target).transpose()?),
-            CURRENT_KEY => ConsumerRecord::Current(key.string()?, from.map(read_current).transpose()?),
-            REGEX_KEY => ConsumerRecord::Regex(key.string()?, from.map(read_regex).transpose()?),
+            EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
+            PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
+            MEMBER_KEY => ConsumerGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
+            TARGET_EPOCH_KEY => ConsumerGroupRecord::TargetEpoch(from.map(read_target_epoch).transpose()?),
+            TARGET_KEY => ConsumerGroupRecord::Target(key.string()?, from.map(read_target).transpose()?),
+            CURRENT_KEY => ConsumerGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
+            REGEX_KEY => ConsumerGroupRecord::Regex(key.string()?, from.map(read_regex).transpose()?),
             _ => return Err(MalformedRecordError),
         })
     }
@@ -242,7 +244,7 @@ fn write_epoch(to: &mut BytesMut, value: &GroupEpoch) {
     to.put_i64(value.metadata_hash);
 }
 
-fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
+fn write_member(to: &mut BytesMut, member: &ConsumerGroupMember) {
     put_nullable(to, member.instance.as_ref());
     put_nullable(to, member.rack.as_ref());
     put_string(to, &member.client_id);
@@ -272,7 +274,7 @@ fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
 /// Writes partitions, with their assignment epochs if the record has them.
 pub(in crate::group) fn write_partitions(
     to: &mut BytesMut,
-    partitions: &Partitions,
+    partitions: &PartitionSet,
     assignment_epochs: Option<&AssignmentEpochs>,
 ) {
     put_length(to, partitions.len());
@@ -297,32 +299,32 @@ pub(in crate::group) fn write_partitions(
     }
 }
 
-fn write_current(to: &mut BytesMut, value: &CurrentAssignment) {
+fn write_current_assignment(to: &mut BytesMut, value: &CurrentAssignment) {
     to.put_i32(value.epoch);
     to.put_i32(value.previous_epoch);
-    to.put_u8(value.state.number());
+    to.put_u8(value.state.code());
     write_partitions(to, &value.assigned, Some(&value.assignment_epochs));
     write_partitions(to, &value.pending_revocation, Some(&value.assignment_epochs));
     put_varint(to, 0);
 }
 
-fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
     let epoch = from.int32()?;
     let mut metadata_hash = 0;
     for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            metadata_hash = FieldReader::flexible(bytes).int64()?;
+            metadata_hash = RecordFieldReader::flexible(bytes).int64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
-pub(in crate::group) fn read_names(from: &mut FieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
+pub(in crate::group) fn read_names(from: &mut RecordFieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
     (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.string()).collect()
 }
 
-fn read_member(from: &mut FieldReader) -> Result<ConsumerMember, MalformedRecordError> {
-    let mut member = ConsumerMember {
+fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, MalformedRecordError> {
+    let mut member = ConsumerGroupMember {
         instance: from.nullable_string()?,
         rack: from.nullable_string()?,
         client_id: from.string()?,
@@ -335,13 +337,13 @@ fn read_member(from: &mut FieldReader) -> Result<ConsumerMember, MalformedRecord
     };
     for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic(&mut FieldReader::flexible(bytes))?;
+            member.classic = read_classic_metadata(&mut RecordFieldReader::flexible(bytes))?;
         }
     }
     Ok(member)
 }
 
-fn read_classic(from: &mut FieldReader) -> Result<Option<ClassicMember>, MalformedRecordError> {
+fn read_classic_metadata(from: &mut RecordFieldReader) -> Result<Option<ClassicMemberMetadata>, MalformedRecordError> {
     if from.int8()? != 1 {
         return Ok(None);
     }
@@ -352,21 +354,21 @@ fn read_classic(from: &mut FieldReader) -> Result<Option<ClassicMember>, Malform
         from.skip_tagged_fields()?;
     }
     from.skip_tagged_fields()?;
-    Ok(Some(ClassicMember { session_timeout_ms, protocols }))
+    Ok(Some(ClassicMemberMetadata { session_timeout_ms, protocols }))
 }
 
 /// Reads partitions. Their assignment epochs, if the record has them, go to `assignment_epochs`.
 pub(in crate::group) fn read_partitions(
-    from: &mut FieldReader,
+    from: &mut RecordFieldReader,
     assignment_epochs: &mut AssignmentEpochs,
-) -> Result<Partitions, MalformedRecordError> {
-    let mut partitions = Partitions::new();
+) -> Result<PartitionSet, MalformedRecordError> {
+    let mut partitions = PartitionSet::new();
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
         let id = TopicId(Uuid::from_slice(from.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
         let numbers = read_numbers(from)?;
         for (tag, bytes) in from.tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut FieldReader::flexible(bytes))?;
+                let epochs = read_numbers(&mut RecordFieldReader::flexible(bytes))?;
                 if epochs.len() == numbers.len() {
                     assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }
@@ -379,28 +381,28 @@ pub(in crate::group) fn read_partitions(
     Ok(partitions)
 }
 
-pub(in crate::group) fn read_numbers(from: &mut FieldReader) -> Result<Vec<i32>, MalformedRecordError> {
+pub(in crate::group) fn read_numbers(from: &mut RecordFieldReader) -> Result<Vec<i32>, MalformedRecordError> {
     (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.int32()).collect()
 }
 
-fn read_target_epoch(from: &mut FieldReader) -> Result<i32, MalformedRecordError> {
+fn read_target_epoch(from: &mut RecordFieldReader) -> Result<i32, MalformedRecordError> {
     let epoch = from.int32()?;
     from.skip_tagged_fields()?;
     Ok(epoch)
 }
 
-fn read_target(from: &mut FieldReader) -> Result<Partitions, MalformedRecordError> {
+fn read_target(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRecordError> {
     let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
     from.skip_tagged_fields()?;
     Ok(partitions)
 }
 
-fn read_current(from: &mut FieldReader) -> Result<CurrentAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut RecordFieldReader) -> Result<CurrentAssignment, MalformedRecordError> {
     let mut assignment_epochs = AssignmentEpochs::new();
     let mut current = CurrentAssignment {
         epoch: from.int32()?,
         previous_epoch: from.int32()?,
-        state: MemberState::from_number(from.int8()?.cast_unsigned()),
+        state: MemberState::from_code(from.int8()?.cast_unsigned()),
         assigned: read_partitions(from, &mut assignment_epochs)?,
         pending_revocation: read_partitions(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -413,7 +415,7 @@ fn read_current(from: &mut FieldReader) -> Result<CurrentAssignment, MalformedRe
     Ok(current)
 }
 
-fn read_regex(from: &mut FieldReader) -> Result<ResolvedRegex, MalformedRecordError> {
+fn read_regex(from: &mut RecordFieldReader) -> Result<ResolvedRegex, MalformedRecordError> {
     let regex = ResolvedRegex { topics: read_names(from)?, version: from.int64()?, at_ms: from.int64()? };
     from.skip_tagged_fields()?;
     Ok(regex)
@@ -424,12 +426,12 @@ mod tests {
     use super::*;
     use crate::group::record::GroupRecord;
 
-    fn partitions() -> Partitions {
-        Partitions::from([(TopicId(Uuid::from_u128(7)), BTreeSet::from([1, 300]))])
+    fn partitions() -> PartitionSet {
+        PartitionSet::from([(TopicId(Uuid::from_u128(7)), BTreeSet::from([1, 300]))])
     }
 
-    fn member(classic: Option<ClassicMember>) -> ConsumerMember {
-        ConsumerMember {
+    fn member(classic: Option<ClassicMemberMetadata>) -> ConsumerGroupMember {
+        ConsumerGroupMember {
             instance: Some(Arc::from("i")),
             rack: None,
             client_id: Arc::from("c"),
@@ -442,8 +444,8 @@ mod tests {
         }
     }
 
-    fn sample_records() -> Vec<ConsumerRecord> {
-        let classic = ClassicMember {
+    fn sample_records() -> Vec<ConsumerGroupRecord> {
+        let classic = ClassicMemberMetadata {
             session_timeout_ms: 10_000,
             protocols: vec![(Arc::from("range"), Bytes::from(vec![7; 200])), (Arc::from("other"), Bytes::new())],
         };
@@ -452,7 +454,7 @@ mod tests {
             previous_epoch: 4,
             state: MemberState::UnrevokedPartitions,
             assigned: partitions(),
-            pending_revocation: Partitions::new(),
+            pending_revocation: PartitionSet::new(),
             assignment_epochs: AssignmentEpochs::from([
                 ((TopicId(Uuid::from_u128(7)), 1), 3),
                 ((TopicId(Uuid::from_u128(7)), 300), 5),
@@ -461,21 +463,21 @@ mod tests {
         let regex = ResolvedRegex { topics: BTreeSet::from([Arc::from("t")]), version: 12, at_ms: 99 };
         let name = || Arc::from("m-1");
         vec![
-            ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 0 })),
-            ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: -3 })),
-            ConsumerRecord::Member(name(), Some(member(None))),
-            ConsumerRecord::Member(name(), Some(member(Some(classic)))),
-            ConsumerRecord::TargetEpoch(Some(10)),
-            ConsumerRecord::Target(name(), Some(partitions())),
-            ConsumerRecord::Current(name(), Some(current)),
-            ConsumerRecord::Regex(Arc::from("x.*"), Some(regex)),
-            ConsumerRecord::Epoch(None),
-            ConsumerRecord::Member(name(), None),
-            ConsumerRecord::TargetEpoch(None),
-            ConsumerRecord::Target(name(), None),
-            ConsumerRecord::Current(name(), None),
-            ConsumerRecord::Regex(Arc::from("x.*"), None),
-            ConsumerRecord::TopicPartitions,
+            ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 0 })),
+            ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: -3 })),
+            ConsumerGroupRecord::Member(name(), Some(member(None))),
+            ConsumerGroupRecord::Member(name(), Some(member(Some(classic)))),
+            ConsumerGroupRecord::TargetEpoch(Some(10)),
+            ConsumerGroupRecord::Target(name(), Some(partitions())),
+            ConsumerGroupRecord::Current(name(), Some(current)),
+            ConsumerGroupRecord::Regex(Arc::from("x.*"), Some(regex)),
+            ConsumerGroupRecord::Epoch(None),
+            ConsumerGroupRecord::Member(name(), None),
+            ConsumerGroupRecord::TargetEpoch(None),
+            ConsumerGroupRecord::Target(name(), None),
+            ConsumerGroupRecord::Current(name(), None),
+            ConsumerGroupRecord::Regex(Arc::from("x.*"), None),
+            ConsumerGroupRecord::TopicPartitions,
         ]
     }
 
@@ -501,16 +503,16 @@ mod tests {
 
     #[test]
     fn the_bytes_are_kafkas() {
-        let epoch = ConsumerRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 2 }));
+        let epoch = ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 2 }));
         assert_eq!(epoch.key("g")[..], [0, 3, 0, 1, b'g']);
         assert_eq!(epoch.value().expect("a value")[..], [0, 0, 0, 0, 0, 10, 1, 0, 8, 0, 0, 0, 0, 0, 0, 0, 2]);
-        let target = ConsumerRecord::Target(Arc::from("m"), Some(partitions()));
+        let target = ConsumerGroupRecord::Target(Arc::from("m"), Some(partitions()));
         assert_eq!(target.key("g")[..], [0, 7, 0, 1, b'g', 0, 1, b'm']);
         let mut value = vec![0, 0, 2];
         value.extend([0; 15]);
         value.extend([7, 3, 0, 0, 0, 1, 0, 0, 1, 44, 0, 0]);
         assert_eq!(target.value().expect("a value")[..], value);
-        let current = ConsumerRecord::Current(
+        let current = ConsumerGroupRecord::Current(
             Arc::from("m"),
             Some(CurrentAssignment { epoch: -2, ..CurrentAssignment::default() }),
         );
@@ -519,7 +521,7 @@ mod tests {
         let topic = TopicId(Uuid::from_u128(7));
         let with_epochs = CurrentAssignment {
             epoch: 5,
-            assigned: Partitions::from([(topic, BTreeSet::from([2]))]),
+            assigned: PartitionSet::from([(topic, BTreeSet::from([2]))]),
             assignment_epochs: AssignmentEpochs::from([((topic, 2), 3)]),
             ..CurrentAssignment::default()
         };
@@ -527,15 +529,15 @@ mod tests {
         value.extend(topic.0.as_bytes());
         let without_epochs = [&value[..], &[2, 0, 0, 0, 2, 0, 1, 0]].concat();
         value.extend([2, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3, 1, 0]);
-        let with_epochs = ConsumerRecord::Current(Arc::from("m"), Some(with_epochs));
+        let with_epochs = ConsumerGroupRecord::Current(Arc::from("m"), Some(with_epochs));
         assert_eq!(with_epochs.value().expect("a value")[..], value);
         // Releases before 4.3 have no assignment epochs: the member's epoch counts.
         let read = GroupRecord::read(&with_epochs.key("g"), Some(&without_epochs));
-        let Ok(Some(GroupRecord::Consumer { record: ConsumerRecord::Current(_, Some(read)), .. })) = read else {
+        let Ok(Some(GroupRecord::Consumer { record: ConsumerGroupRecord::Current(_, Some(read)), .. })) = read else {
             panic!("{read:?}")
         };
         assert_eq!(read.assignment_epochs, AssignmentEpochs::from([((topic, 2), 5)]));
-        let value = ConsumerRecord::Member(Arc::from("m"), Some(member(None))).value().expect("a value");
+        let value = ConsumerGroupRecord::Member(Arc::from("m"), Some(member(None))).value().expect("a value");
         let mut expected = vec![0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*'];
         expected.extend(300_000_i32.to_be_bytes());
         expected.extend([0, 0]);

@@ -1,7 +1,7 @@
 //! The part of a consumer group's state that is not in its records: timers, the last known topics, and the latest
 //! rebalances. It is lost with the coordinator; the next one starts a session for each member.
 
-use crate::group::classic::Rebalance;
+use crate::group::classic::RebalanceInfo;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::MemberState;
 use crate::time::Instant;
@@ -38,26 +38,26 @@ impl MemberTimer {
 /// The in-memory state of a consumer, share or Streams group: its members' timers, the last check of its topics, and
 /// its latest rebalances.
 #[derive(Debug, Clone, Default)]
-pub struct GroupTimers {
+pub struct GroupRuntimeState {
     timers: BTreeMap<(Arc<str>, MemberTimer), Instant>,
     due: BTreeSet<(Instant, Arc<str>, MemberTimer)>,
     /// The end offset of the metadata at the last check of the topics.
     checked_metadata_end: Option<i64>,
-    rebalances: VecDeque<Rebalance>,
+    rebalances: VecDeque<RebalanceInfo>,
     /// Members that had not taken over their assignment at their last heartbeat.
     acquiring: BTreeSet<Arc<str>>,
 }
 
-impl GroupTimers {
+impl GroupRuntimeState {
     /// The timers of a loaded group: its members' sessions start now.
-    pub fn load(image: &ConsumerGroupImage, now: Instant, session_timeout_ms: u64) -> GroupTimers {
-        let mut group = GroupTimers::default();
+    pub fn load(image: &ConsumerGroupImage, now: Instant, session_timeout_ms: u64) -> GroupRuntimeState {
+        let mut group = GroupRuntimeState::default();
         for (id, member) in image.members() {
             let classic = member.classic.as_ref().and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
-            group.set(id, MemberTimer::Session, now.plus_millis(classic.unwrap_or(session_timeout_ms)));
-            if image.current(id).state == MemberState::UnrevokedPartitions && member.classic.is_none() {
+            group.set_timer(id, MemberTimer::Session, now.plus_millis(classic.unwrap_or(session_timeout_ms)));
+            if image.current_assignment(id).state == MemberState::UnrevokedPartitions && member.classic.is_none() {
                 let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
-                group.set(id, MemberTimer::Revocation, now.plus_millis(timeout_ms));
+                group.set_timer(id, MemberTimer::Revocation, now.plus_millis(timeout_ms));
             }
         }
         group
@@ -80,21 +80,21 @@ impl GroupTimers {
     }
 
     /// Sets a member's timer.
-    pub fn set(&mut self, id: &Arc<str>, timer: MemberTimer, at: Instant) {
-        self.clear(id, timer);
+    pub fn set_timer(&mut self, id: &Arc<str>, timer: MemberTimer, at: Instant) {
+        self.cancel_timer(id, timer);
         self.timers.insert((Arc::clone(id), timer), at);
         self.due.insert((at, Arc::clone(id), timer));
     }
 
     /// Sets a member's timer if it is not running.
-    pub fn set_if_absent(&mut self, id: &Arc<str>, timer: MemberTimer, at: Instant) {
+    pub fn set_timer_if_absent(&mut self, id: &Arc<str>, timer: MemberTimer, at: Instant) {
         if !self.timers.contains_key(&(Arc::clone(id), timer)) {
-            self.set(id, timer, at);
+            self.set_timer(id, timer, at);
         }
     }
 
     /// Cancels a member's timer.
-    pub fn clear(&mut self, id: &Arc<str>, timer: MemberTimer) {
+    pub fn cancel_timer(&mut self, id: &Arc<str>, timer: MemberTimer) {
         if let Some(at) = self.timers.remove(&(Arc::clone(id), timer)) {
             self.due.remove(&(at, Arc::clone(id), timer));
         }
@@ -108,7 +108,7 @@ impl GroupTimers {
     /// Cancels all timers of a removed member.
     pub fn remove_member(&mut self, id: &Arc<str>) {
         for timer in [MemberTimer::Session, MemberTimer::Revocation, MemberTimer::Join, MemberTimer::Sync] {
-            self.clear(id, timer);
+            self.cancel_timer(id, timer);
         }
         self.acquiring.remove(id);
     }
@@ -119,7 +119,7 @@ impl GroupTimers {
         self.acquiring.contains(id)
     }
 
-    /// Notes at a heartbeat whether the member still has to take over its assignment.
+    /// Records at a heartbeat whether the member still has to take over its assignment.
     pub fn set_acquiring(&mut self, id: &Arc<str>, is_acquiring: bool) {
         if is_acquiring {
             self.acquiring.insert(Arc::clone(id));
@@ -133,13 +133,13 @@ impl GroupTimers {
         self.checked_metadata_end != Some(metadata_end)
     }
 
-    /// Notes a check of the topics.
+    /// Records a check of the topics.
     pub fn mark_topics_checked(&mut self, metadata_end: i64) {
         self.checked_metadata_end = Some(metadata_end);
     }
 
     /// Remembers a rebalance.
-    pub fn record_rebalance(&mut self, rebalance: Rebalance) {
+    pub fn record_rebalance(&mut self, rebalance: RebalanceInfo) {
         if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
@@ -147,7 +147,7 @@ impl GroupTimers {
     }
 
     /// The last rebalances, the latest last.
-    pub fn rebalances(&self) -> impl Iterator<Item = &Rebalance> {
+    pub fn rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
         self.rebalances.iter()
     }
 }

@@ -9,11 +9,11 @@ use crate::access::login::ClientIdentity;
 use crate::access::rules::Authorizer;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::assignor::{Assignor, MemberSpec};
+use crate::group::consumer::assignor::{Assignor, AssignorMember};
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::consumer::reconcile::ReconcileStep;
+use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
-    ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Partitions, ResolvedRegex,
+    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, PartitionSet, ResolvedRegex,
 };
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
@@ -42,7 +42,7 @@ pub struct ConsumerHeartbeat {
     pub regex: Option<Arc<str>>,
     /// The requested assignor.
     pub assignor: Option<Arc<str>>,
-    pub owned: Option<Partitions>,
+    pub owned: Option<PartitionSet>,
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
     /// The client, if its access is limited.
@@ -51,12 +51,12 @@ pub struct ConsumerHeartbeat {
 
 impl ConsumerHeartbeat {
     /// Whether all fields are set, as when a member joins or a response may have been lost.
-    pub(super) fn is_full(&self) -> bool {
+    pub(super) fn has_all_fields(&self) -> bool {
         self.rebalance_timeout_ms.is_some() && (self.topics.is_some() || self.regex.is_some()) && self.owned.is_some()
     }
 
     /// The owned partitions, if they are sent because they changed: then the member has received its assignment.
-    pub(super) fn acknowledged(&self) -> Option<&Partitions> {
+    pub(super) fn acknowledged_partitions(&self) -> Option<&PartitionSet> {
         self.owned.as_ref().filter(|_| self.epoch > 0 && self.rebalance_timeout_ms.is_none())
     }
 }
@@ -79,7 +79,7 @@ impl GroupError {
 
 /// The configuration and metadata that a decision uses.
 #[derive(Debug, Clone, Copy)]
-pub struct GroupEnv<'a> {
+pub struct GroupUpdateEnv<'a> {
     /// The configuration that all brokers share.
     pub config: &'a ClusterConfig,
     /// The topics.
@@ -92,14 +92,18 @@ pub struct GroupEnv<'a> {
 #[derive(Debug)]
 pub struct ConsumerGroupUpdate<'a> {
     group: Arc<str>,
-    env: GroupEnv<'a>,
+    env: GroupUpdateEnv<'a>,
     image: Cow<'a, ConsumerGroupImage>,
     records: Vec<GroupRecord>,
 }
 
 impl<'a> ConsumerGroupUpdate<'a> {
     /// An update without changes.
-    pub fn new(group: &Arc<str>, env: GroupEnv<'a>, image: Cow<'a, ConsumerGroupImage>) -> ConsumerGroupUpdate<'a> {
+    pub fn new(
+        group: &Arc<str>,
+        env: GroupUpdateEnv<'a>,
+        image: Cow<'a, ConsumerGroupImage>,
+    ) -> ConsumerGroupUpdate<'a> {
         ConsumerGroupUpdate { group: Arc::clone(group), env, image, records: Vec::new() }
     }
 
@@ -109,7 +113,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
     }
 
     /// The configuration and metadata that the decision uses.
-    pub fn env(&self) -> GroupEnv<'a> {
+    pub fn env(&self) -> GroupUpdateEnv<'a> {
         self.env
     }
 
@@ -119,7 +123,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
     }
 
     /// Adds a record and applies it.
-    pub fn push(&mut self, record: ConsumerRecord) {
+    pub fn push(&mut self, record: ConsumerGroupRecord) {
         self.image.to_mut().apply(&record);
         self.records.push(GroupRecord::Consumer { group: Arc::clone(&self.group), record });
     }
@@ -130,32 +134,32 @@ impl<'a> ConsumerGroupUpdate<'a> {
     }
 
     /// Updates a member. Returns whether the group's members or subscriptions change.
-    pub fn update_member(&mut self, id: &Arc<str>, member: ConsumerMember) -> bool {
+    pub fn update_member(&mut self, id: &Arc<str>, member: ConsumerGroupMember) -> bool {
         let before = self.image.member(id);
         if before.is_some_and(|before| **before == member) {
             return false;
         }
         let has_changed = before.is_none_or(|before| before.topics != member.topics || before.regex != member.regex);
-        self.push(ConsumerRecord::Member(Arc::clone(id), Some(member)));
+        self.push(ConsumerGroupRecord::Member(Arc::clone(id), Some(member)));
         has_changed
     }
 
     /// Removes a member and its assignments.
     pub fn remove_member(&mut self, id: &Arc<str>) {
-        self.push(ConsumerRecord::Current(Arc::clone(id), None));
-        self.push(ConsumerRecord::Target(Arc::clone(id), None));
-        self.push(ConsumerRecord::Member(Arc::clone(id), None));
+        self.push(ConsumerGroupRecord::Current(Arc::clone(id), None));
+        self.push(ConsumerGroupRecord::Target(Arc::clone(id), None));
+        self.push(ConsumerGroupRecord::Member(Arc::clone(id), None));
     }
 
     /// Gives a static member another id. It keeps its partitions and restarts at epoch 0 (KIP-345).
     pub fn replace_static_member(&mut self, old: &Arc<str>, new: &Arc<str>) {
         let Some(member) = self.image.member(old).map(|member| (**member).clone()) else { return };
-        let (target, current) = (self.image.target(old), self.image.current(old));
+        let (target, current) = (self.image.target_assignment(old), self.image.current_assignment(old));
         self.remove_member(old);
-        self.push(ConsumerRecord::Member(Arc::clone(new), Some(member)));
-        self.push(ConsumerRecord::Target(Arc::clone(new), Some(target)));
+        self.push(ConsumerGroupRecord::Member(Arc::clone(new), Some(member)));
+        self.push(ConsumerGroupRecord::Target(Arc::clone(new), Some(target)));
         let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..current };
-        self.push(ConsumerRecord::Current(Arc::clone(new), Some(current)));
+        self.push(ConsumerGroupRecord::Current(Arc::clone(new), Some(current)));
     }
 
     /// Resolves regular expressions and checks the topics' partitions. Raises the group epoch if they or, with
@@ -174,7 +178,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
         let rises = has_changed || metadata_hash != self.image.metadata_hash();
         if rises {
             let epoch = self.image.epoch() + 1;
-            self.push(ConsumerRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
+            self.push(ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
         }
         Ok(rises)
     }
@@ -186,11 +190,11 @@ impl<'a> ConsumerGroupUpdate<'a> {
         let unused: Vec<Arc<str>> =
             self.image.regexes().map(|(regex, _)| regex).filter(|regex| !used.contains(*regex)).cloned().collect();
         for regex in unused {
-            self.push(ConsumerRecord::Regex(regex, None));
+            self.push(ConsumerGroupRecord::Regex(regex, None));
         }
         let version = self.env.metadata.end_offset - 1;
         for expression in used {
-            let before = self.image.regex(&expression);
+            let before = self.image.resolved_regex(&expression);
             let keeps_previous = heartbeat.is_none() && self.env.config.has_authorizer;
             if before.is_some_and(|before| before.version == version || keeps_previous) {
                 continue;
@@ -209,7 +213,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
             }
             if before.is_none_or(|before| before.topics != topics) {
                 let resolved = ResolvedRegex { topics, version, at_ms: self.env.wall_ms };
-                self.push(ConsumerRecord::Regex(expression, Some(resolved)));
+                self.push(ConsumerGroupRecord::Regex(expression, Some(resolved)));
             }
         }
         Ok(())
@@ -240,37 +244,38 @@ impl<'a> ConsumerGroupUpdate<'a> {
         if self.image.target_epoch() >= epoch {
             return;
         }
-        let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerMember>)| {
+        let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
             let topics = self.image.subscribed_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
-            MemberSpec {
+            AssignorMember {
                 member: Arc::clone(id),
                 instance: member.instance.clone(),
                 topics: topics.map(|topic| topic.id).collect(),
-                target: self.image.target(id),
+                target: self.image.target_assignment(id),
             }
         };
-        let candidates: Vec<MemberSpec> = self.image.members().map(candidate).collect();
+        let candidates: Vec<AssignorMember> = self.image.members().map(candidate).collect();
         let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
-        let before: BTreeMap<Arc<str>, Partitions> =
+        let before: BTreeMap<Arc<str>, PartitionSet> =
             self.image.targets().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
         for (id, target) in targets {
             if before.get(&id) != Some(&target) {
-                self.push(ConsumerRecord::Target(id, Some(target)));
+                self.push(ConsumerGroupRecord::Target(id, Some(target)));
             }
         }
-        self.push(ConsumerRecord::TargetEpoch(Some(epoch)));
+        self.push(ConsumerGroupRecord::TargetEpoch(Some(epoch)));
     }
 
     /// Moves a member one step towards its target.
-    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&Partitions>) -> CurrentAssignment {
-        let before = self.image.current(id);
-        let target = self.image.target(id);
+    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> CurrentAssignment {
+        let before = self.image.current_assignment(id);
+        let target = self.image.target_assignment(id);
         let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);
-        let is_held = |topic, number| self.image.owner(topic, number).is_some() && !gives_at_once;
-        let step = ReconcileStep { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
+        let is_held = |topic, number| self.image.partition_owner(topic, number).is_some() && !gives_at_once;
+        let step =
+            AssignmentReconciler { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
         let after = step.apply(&before);
         if after != before {
-            self.push(ConsumerRecord::Current(Arc::clone(id), Some(after.clone())));
+            self.push(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
         }
         after
     }
@@ -286,6 +291,6 @@ pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> As
             *votes.entry(requested).or_default() += 1;
         }
     }
-    let favourite = votes.into_iter().max_by_key(|(_, count)| *count).map(|(assignor, _)| assignor);
-    favourite.or_else(|| supported.first().copied()).unwrap_or(Assignor::Uniform)
+    let preferred = votes.into_iter().max_by_key(|(_, count)| *count).map(|(assignor, _)| assignor);
+    preferred.or_else(|| supported.first().copied()).unwrap_or(Assignor::Uniform)
 }

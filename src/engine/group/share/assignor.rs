@@ -4,7 +4,7 @@
 //! fewer members than partitions each partition has one member; otherwise members share partitions. Members keep their
 //! partitions as far as possible.
 
-use crate::group::consumer::record::{Partitions, iter_partitions};
+use crate::group::consumer::record::{PartitionSet, iter_partitions};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,18 +13,18 @@ pub const ASSIGNOR_NAME: &str = "simple";
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct ShareMemberSpec {
+pub struct ShareAssignorMember {
     pub member: Arc<str>,
     /// The existing topics that it subscribes to.
     pub topics: BTreeSet<TopicId>,
     /// Its previous target.
-    pub target: Partitions,
+    pub target: PartitionSet,
 }
 
 type TopicIdPartition = (TopicId, i32);
 
 /// Computes each member's target from the partitions that can be assigned.
-pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> BTreeMap<Arc<str>, Partitions> {
+pub fn assign(members: &[ShareAssignorMember], partitions: &PartitionSet) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut assigned: Vec<BTreeSet<TopicIdPartition>> = vec![BTreeSet::new(); members.len()];
     let is_uniform = members.windows(2).all(|pair| pair[0].topics == pair[1].topics);
     // With different subscriptions, each topic is shared separately.
@@ -33,7 +33,7 @@ pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> BTreeMap<
         false => partitions.iter().map(|(id, of)| of.iter().map(|number| (*id, *number)).collect()).collect(),
     };
     for ids in sets {
-        let reads = |member: &ShareMemberSpec| ids.iter().all(|(topic, _)| member.topics.contains(topic));
+        let reads = |member: &ShareAssignorMember| ids.iter().all(|(topic, _)| member.topics.contains(topic));
         let subscribed: Vec<TopicIdPartition> = match is_uniform {
             true => ids
                 .iter()
@@ -43,10 +43,10 @@ pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> BTreeMap<
             false => ids.clone(),
         };
         let readers: Vec<usize> = (0..members.len()).filter(|index| is_uniform || reads(&members[*index])).collect();
-        distribute(members, &readers, &subscribed, &mut assigned);
+        distribute_partitions(members, &readers, &subscribed, &mut assigned);
     }
     let gather = |ids: BTreeSet<TopicIdPartition>| {
-        let mut partitions = Partitions::new();
+        let mut partitions = PartitionSet::new();
         for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
         }
@@ -56,8 +56,8 @@ pub fn assign(members: &[ShareMemberSpec], partitions: &Partitions) -> BTreeMap<
 }
 
 /// Shares partitions among some members.
-fn distribute(
-    members: &[ShareMemberSpec],
+fn distribute_partitions(
+    members: &[ShareAssignorMember],
     readers: &[usize],
     ids: &[TopicIdPartition],
     assigned: &mut [BTreeSet<TopicIdPartition>],
@@ -110,16 +110,16 @@ mod tests {
         TopicId(Uuid::from_u128(number))
     }
 
-    fn candidate(name: &str, topics: &[u128], target: &Partitions) -> ShareMemberSpec {
+    fn candidate(name: &str, topics: &[u128], target: &PartitionSet) -> ShareAssignorMember {
         let topics = topics.iter().map(|number| topic(*number)).collect();
-        ShareMemberSpec { member: Arc::from(name), topics, target: target.clone() }
+        ShareAssignorMember { member: Arc::from(name), topics, target: target.clone() }
     }
 
-    fn partitions(of: &[(u128, i32)]) -> Partitions {
+    fn partitions(of: &[(u128, i32)]) -> PartitionSet {
         of.iter().map(|(number, count)| (topic(*number), (0..*count).collect())).collect()
     }
 
-    fn loads(assigned: &BTreeMap<Arc<str>, Partitions>) -> Vec<usize> {
+    fn loads(assigned: &BTreeMap<Arc<str>, PartitionSet>) -> Vec<usize> {
         assigned.values().map(|of| iter_partitions(of).count()).collect()
     }
 
@@ -132,8 +132,8 @@ mod tests {
             (2, 3, vec![2, 1]),
             (4, 2, vec![1, 1, 1, 1]),
         ] {
-            let none = Partitions::new();
-            let all: Vec<ShareMemberSpec> =
+            let none = PartitionSet::new();
+            let all: Vec<ShareAssignorMember> =
                 (0..members).map(|number| candidate(&number.to_string(), &[1], &none)).collect();
             let assigned = assign(&all, &partitions(&[(1, count)]));
             assert_eq!(loads(&assigned), expected, "{members} members, {count} partitions");
@@ -144,9 +144,10 @@ mod tests {
 
     #[test]
     fn members_keep_their_partitions_and_get_only_subscribed_topics() {
-        let none = Partitions::new();
+        let none = PartitionSet::new();
         let first = assign(&[candidate("a", &[1], &none), candidate("b", &[1], &none)], &partitions(&[(1, 4)]));
-        let again: Vec<ShareMemberSpec> = first.iter().map(|(name, target)| candidate(name, &[1], target)).collect();
+        let again: Vec<ShareAssignorMember> =
+            first.iter().map(|(name, target)| candidate(name, &[1], target)).collect();
         assert_eq!(assign(&again, &partitions(&[(1, 4)])), first);
         let mixed = [candidate("a", &[1, 2], &none), candidate("b", &[2], &none)];
         let assigned = assign(&mixed, &partitions(&[(1, 2), (2, 2)]));

@@ -2,16 +2,16 @@
 //! are committed (KIP-932).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::Rebalance;
+use crate::group::classic::RebalanceInfo;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
-use crate::group::consumer::record::Partitions;
-use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::record::PartitionSet;
+use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::GroupError;
 use crate::group::membership::GroupProgress;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
-use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
+use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
 use crate::io::{Ctx, RequestToken};
 use crate::share::settings::share_group_config;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
@@ -34,17 +34,21 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a share group.
-    pub fn share_timers(&self, id: &str) -> Option<&GroupTimers> {
+    pub fn share_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.shares.get(id).map(|group| &group.timers)
     }
 
-    pub(super) fn share_update<'a>(&self, context: &CoordinatorContext<'a>, id: &Arc<str>) -> ShareGroupUpdate<'a> {
+    pub(super) fn begin_share_update<'a>(
+        &self,
+        context: &CoordinatorContext<'a>,
+        id: &Arc<str>,
+    ) -> ShareGroupUpdate<'a> {
         let image = self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
         ShareGroupUpdate::new(id, context.env.image, image)
     }
 
     /// Handles a ShareGroupHeartbeat.
-    pub(crate) fn share_heartbeat(
+    pub(crate) fn handle_share_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -54,14 +58,14 @@ impl GroupShard {
     ) {
         let result = match heartbeat.epoch {
             LEAVE_EPOCH => self.on_share_leave(cx, context, id, heartbeat, token),
-            _ => self.on_share_heartbeat(cx, context, id, heartbeat, token),
+            _ => self.try_share_heartbeat(cx, context, id, heartbeat, token),
         };
-        if let Err(rejection) = result {
-            cx.respond(token, heartbeat_error_response(&rejection));
+        if let Err(error) = result {
+            cx.respond(token, heartbeat_error_response(&error));
         }
     }
 
-    fn on_share_heartbeat(
+    fn try_share_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -70,20 +74,20 @@ impl GroupShard {
         token: RequestToken,
     ) -> Result<(), GroupError> {
         let settings = share_group_config(context.env.image, context.env.config, id);
-        let mut update = self.share_update(context, id);
+        let mut update = self.begin_share_update(context, id);
         if !self.shares.contains_key(id) {
-            let is_taken = self.is_other_kind(id);
+            let is_taken = self.has_non_share_group(id);
             if is_taken || heartbeat.epoch != 0 {
                 let reason = if is_taken { "is not a share group" } else { "not found" };
                 return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
             }
-            if self.groups.contains_key(id) {
+            if self.classic_groups.contains_key(id) {
                 update.delete_classic_group();
             }
         }
         let (before, is_new) = (progress(update.image()), update.image().member(&heartbeat.member).is_none());
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
-        let missing = if self.is_initializing_states(id) { Vec::new() } else { update.start_missing_states() };
+        let missing = if self.is_initializing_states(id) { Vec::new() } else { update.mark_initializing() };
         let after = progress(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
@@ -98,20 +102,27 @@ impl GroupShard {
         let outcome = GroupOutcome::with_response(update.into_records(), token, response);
         self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
-        self.initialize_states(cx, context, id, missing);
+        self.initialize_share_states(cx, context, id, missing);
         let is_in = self.has_member(GroupKind::Share, id, &heartbeat.member);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_in) {
-            group.timers.set(&heartbeat.member, MemberTimer::Session, cx.now.plus_millis(settings.session_timeout_ms));
+            group.timers.set_timer(
+                &heartbeat.member,
+                MemberTimer::Session,
+                cx.now.plus_millis(settings.session_timeout_ms),
+            );
         }
         self.reschedule(id);
         Ok(())
     }
 
     /// Whether the name belongs to a group of another type.
-    pub(super) fn is_other_kind(&self, id: &str) -> bool {
+    pub(super) fn has_non_share_group(&self, id: &str) -> bool {
         self.consumers.contains_key(id)
             || self.streams.contains_key(id)
-            || self.groups.get(id).is_some_and(|group| group.members().next().is_some() || !self.has_no_offsets(id))
+            || self
+                .classic_groups
+                .get(id)
+                .is_some_and(|group| group.members().next().is_some() || !self.has_no_offsets(id))
     }
 
     /// Whether a group has no committed offsets.
@@ -137,7 +148,7 @@ impl GroupShard {
         let response = ShareGroupHeartbeatResponse::default()
             .with_member_id(Some(text(&heartbeat.member)))
             .with_member_epoch(LEAVE_EPOCH);
-        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
@@ -150,9 +161,9 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupFollowUp>,
+        follow_ups: Vec<GroupPostCommit>,
     ) {
-        let mut update = self.share_update(context, id);
+        let mut update = self.begin_share_update(context, id);
         let before = progress(update.image());
         update.remove_members(members);
         let after = progress(update.image());
@@ -165,12 +176,12 @@ impl GroupShard {
     fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {
         let is_written = self.share_group(id).is_some_and(|image| image.epoch() == after);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_written && after > before) {
-            group.timers.record_rebalance(Rebalance { at: cx.now, generation: before, cause });
+            group.timers.record_rebalance(RebalanceInfo { at: cx.now, generation: before, cause });
         }
     }
 }
 
-fn assignment_to_wire(partitions: &Partitions) -> Assignment {
+fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
     let topics = partitions.iter().map(|(topic, numbers)| {
         TopicPartitions::default().with_topic_id(topic.0).with_partitions(numbers.iter().copied().collect())
     });
@@ -178,8 +189,8 @@ fn assignment_to_wire(partitions: &Partitions) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(rejection: &GroupError) -> ShareGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupError) -> ShareGroupHeartbeatResponse {
     ShareGroupHeartbeatResponse::default()
-        .with_error_code(rejection.error.code())
-        .with_error_message(Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()))
+        .with_error_code(error.error.code())
+        .with_error_message(Some(text(&error.message)).filter(|_| !error.message.is_empty()))
 }

@@ -2,8 +2,8 @@
 //! state. Only [`ShareGroupImage::apply`] changes it.
 
 use crate::group::apply_entry;
-use crate::group::consumer::record::{GroupEpoch, Partitions};
-use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
+use crate::group::consumer::record::{GroupEpoch, PartitionSet};
+use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, ShareStateMetadata};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ pub struct ShareGroupImage {
     epoch: Option<GroupEpoch>,
     target_epoch: Option<i32>,
     members: BTreeMap<Arc<str>, Arc<ShareMember>>,
-    targets: BTreeMap<Arc<str>, Arc<Partitions>>,
-    currents: BTreeMap<Arc<str>, Arc<ShareAssignment>>,
-    states: Option<Arc<StatePartitionMetadata>>,
+    targets: BTreeMap<Arc<str>, Arc<PartitionSet>>,
+    assignments: BTreeMap<Arc<str>, Arc<ShareAssignment>>,
+    state_metadata: Option<Arc<ShareStateMetadata>>,
 }
 
 impl ShareGroupImage {
@@ -55,23 +55,23 @@ impl ShareGroupImage {
     }
 
     /// A member's target assignment.
-    pub fn target(&self, member: &str) -> Partitions {
+    pub fn target_assignment(&self, member: &str) -> PartitionSet {
         self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> ShareAssignment {
-        self.currents.get(member).map(|current| (**current).clone()).unwrap_or_default()
+    pub fn current_assignment(&self, member: &str) -> ShareAssignment {
+        self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
     /// The partitions of which there is a state.
-    pub fn states(&self) -> StatePartitionMetadata {
-        self.states.as_deref().cloned().unwrap_or_default()
+    pub fn state_metadata(&self) -> ShareStateMetadata {
+        self.state_metadata.as_deref().cloned().unwrap_or_default()
     }
 
     /// All partitions of which there is a state, or may be one.
     pub fn state_partitions(&self) -> Vec<PartitionId> {
-        let Some(states) = &self.states else { return Vec::new() };
+        let Some(states) = &self.state_metadata else { return Vec::new() };
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
             topics.flat_map(|(id, of)| of.partitions.iter().map(|number| PartitionId::new(*id, *number))).collect();
@@ -81,14 +81,14 @@ impl ShareGroupImage {
     }
 
     /// The state of the group, with Kafka's name (`ShareGroupState`).
-    pub fn state(&self) -> &'static str {
+    pub fn state_name(&self) -> &'static str {
         if self.members.is_empty() { "Empty" } else { "Stable" }
     }
 
     /// The tombstones of all its records.
     pub fn tombstones(&self) -> Vec<ShareGroupRecord> {
         let mut records = Vec::new();
-        records.extend(self.currents.keys().map(|member| ShareGroupRecord::Current(Arc::clone(member), None)));
+        records.extend(self.assignments.keys().map(|member| ShareGroupRecord::Current(Arc::clone(member), None)));
         records.extend(self.targets.keys().map(|member| ShareGroupRecord::Target(Arc::clone(member), None)));
         records.extend(self.members.keys().map(|member| ShareGroupRecord::Member(Arc::clone(member), None)));
         records.extend([
@@ -106,8 +106,8 @@ impl ShareGroupImage {
             ShareGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ShareGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
             ShareGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
-            ShareGroupRecord::Current(member, value) => apply_entry(&mut self.currents, member, value.as_ref()),
-            ShareGroupRecord::States(states) => self.states = states.clone().map(Arc::new),
+            ShareGroupRecord::Current(member, value) => apply_entry(&mut self.assignments, member, value.as_ref()),
+            ShareGroupRecord::States(states) => self.state_metadata = states.clone().map(Arc::new),
         }
     }
 }

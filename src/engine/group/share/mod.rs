@@ -16,25 +16,25 @@ pub mod record;
 pub mod states;
 pub mod update;
 
-use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::share::image::ShareGroupImage;
 use crate::time::Instant;
 
 /// The part of a share group's state that is not in its records.
 #[derive(Debug, Clone, Default)]
-pub struct ShareGroup {
+pub struct ShareGroupRuntime {
     /// Its members' timers, and its last rebalances.
-    pub timers: GroupTimers,
+    pub timers: GroupRuntimeState,
     /// Whether share coordinators are initializing states of its partitions.
     pub is_initializing: bool,
 }
 
-impl ShareGroup {
+impl ShareGroupRuntime {
     /// The group of an image: its members' sessions start now.
-    pub fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroup {
-        let mut group = ShareGroup::default();
+    pub fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroupRuntime {
+        let mut group = ShareGroupRuntime::default();
         for (id, _) in image.members() {
-            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
+            group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
         }
         group
     }

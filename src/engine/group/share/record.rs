@@ -1,9 +1,11 @@
 //! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of `__consumer_offsets`. Their
 //! keys have the old encoding, their values are flexible from version 0 on.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
+use crate::coordinator::fields::{
+    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+};
 use crate::group::consumer::record::{
-    AssignmentEpochs, GroupEpoch, Partitions, put_nullable, read_names, read_numbers, read_partitions, write_names,
+    AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers, read_partitions, write_names,
     write_partitions,
 };
 use bytes::{BufMut, Bytes, BytesMut};
@@ -40,27 +42,27 @@ pub struct ShareAssignment {
     /// The previous epoch: the response with the current one may have been lost.
     pub previous_epoch: i32,
     /// The partitions that it reads.
-    pub assigned: Partitions,
+    pub assigned: PartitionSet,
 }
 
 /// A topic and some of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct StateTopic {
+pub struct ShareStateTopic {
     /// The topic's name.
     pub name: Arc<str>,
     pub partitions: BTreeSet<i32>,
 }
 
 /// Topics with some of their partitions.
-pub type StateTopics = BTreeMap<TopicId, StateTopic>;
+pub type ShareStateTopics = BTreeMap<TopicId, ShareStateTopic>;
 
 /// The partitions that have a state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct StatePartitionMetadata {
+pub struct ShareStateMetadata {
     /// States that are being initialized.
-    pub initializing: StateTopics,
+    pub initializing: ShareStateTopics,
     /// States that exist: their partitions can be assigned.
-    pub initialized: StateTopics,
+    pub initialized: ShareStateTopics,
     /// Topics whose states are being deleted.
     pub deleting: BTreeMap<TopicId, Arc<str>>,
 }
@@ -72,11 +74,11 @@ pub enum ShareGroupRecord {
     Epoch(Option<GroupEpoch>),
     TargetEpoch(Option<i32>),
     /// A member's target assignment.
-    Target(Arc<str>, Option<Partitions>),
+    Target(Arc<str>, Option<PartitionSet>),
     /// A member's current assignment.
     Current(Arc<str>, Option<ShareAssignment>),
     /// The partitions that have a state.
-    States(Option<StatePartitionMetadata>),
+    States(Option<ShareStateMetadata>),
 }
 
 impl ShareGroupRecord {
@@ -143,19 +145,19 @@ impl ShareGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut FieldReader,
+        key: &mut RecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ShareGroupRecord, MalformedRecordError> {
-        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
             MEMBER_KEY => ShareGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(FieldReader::int32).transpose()?),
+            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(RecordFieldReader::int32).transpose()?),
             TARGET_KEY => {
                 ShareGroupRecord::Target(key.string()?, from.map(read_partitions_without_epochs).transpose()?)
             }
-            CURRENT_KEY => ShareGroupRecord::Current(key.string()?, from.map(read_current).transpose()?),
+            CURRENT_KEY => ShareGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
             STATES_KEY => ShareGroupRecord::States(from.map(read_states).transpose()?),
             _ => return Err(MalformedRecordError),
         };
@@ -166,7 +168,7 @@ impl ShareGroupRecord {
     }
 }
 
-fn write_topics(to: &mut BytesMut, topics: &StateTopics) {
+fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
     put_length(to, topics.len());
     for (id, topic) in topics {
         to.put_slice(id.0.as_bytes());
@@ -179,7 +181,7 @@ fn write_topics(to: &mut BytesMut, topics: &StateTopics) {
     }
 }
 
-fn read_member(from: &mut FieldReader) -> Result<ShareMember, MalformedRecordError> {
+fn read_member(from: &mut RecordFieldReader) -> Result<ShareMember, MalformedRecordError> {
     Ok(ShareMember {
         rack: from.nullable_string()?,
         client_id: from.string()?,
@@ -188,44 +190,44 @@ fn read_member(from: &mut FieldReader) -> Result<ShareMember, MalformedRecordErr
     })
 }
 
-fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
     Ok(GroupEpoch { epoch: from.int32()?, metadata_hash: from.int64()? })
 }
 
-fn read_partitions_without_epochs(from: &mut FieldReader) -> Result<Partitions, MalformedRecordError> {
+fn read_partitions_without_epochs(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRecordError> {
     read_partitions(from, &mut AssignmentEpochs::new())
 }
 
-fn read_current(from: &mut FieldReader) -> Result<ShareAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut RecordFieldReader) -> Result<ShareAssignment, MalformedRecordError> {
     let (epoch, previous_epoch) = (from.int32()?, from.int32()?);
     from.int8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
-fn read_id(from: &mut FieldReader) -> Result<TopicId, MalformedRecordError> {
+fn read_topic_id(from: &mut RecordFieldReader) -> Result<TopicId, MalformedRecordError> {
     Uuid::from_slice(from.read_bytes(16)?).map(TopicId).map_err(|_| MalformedRecordError)
 }
 
-fn read_topics(from: &mut FieldReader) -> Result<StateTopics, MalformedRecordError> {
-    let mut topics = StateTopics::new();
+fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, MalformedRecordError> {
+    let mut topics = ShareStateTopics::new();
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let (id, name) = (read_id(from)?, from.string()?);
+        let (id, name) = (read_topic_id(from)?, from.string()?);
         let partitions = read_numbers(from)?.into_iter().collect();
         from.skip_tagged_fields()?;
-        topics.insert(id, StateTopic { name, partitions });
+        topics.insert(id, ShareStateTopic { name, partitions });
     }
     Ok(topics)
 }
 
-fn read_states(from: &mut FieldReader) -> Result<StatePartitionMetadata, MalformedRecordError> {
+fn read_states(from: &mut RecordFieldReader) -> Result<ShareStateMetadata, MalformedRecordError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = BTreeMap::new();
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let (id, name) = (read_id(from)?, from.string()?);
+        let (id, name) = (read_topic_id(from)?, from.string()?);
         from.skip_tagged_fields()?;
         deleting.insert(id, name);
     }
-    Ok(StatePartitionMetadata { initializing, initialized, deleting })
+    Ok(ShareStateMetadata { initializing, initialized, deleting })
 }
 
 #[cfg(test)]
@@ -241,9 +243,10 @@ mod tests {
             client_host: Arc::from("/h"),
             topics: BTreeSet::from([Arc::from("t")]),
         };
-        let assigned = Partitions::from([(id, BTreeSet::from([0, 2]))]);
-        let topics = StateTopics::from([(id, StateTopic { name: Arc::from("t"), partitions: BTreeSet::from([1]) })]);
-        let states = StatePartitionMetadata {
+        let assigned = PartitionSet::from([(id, BTreeSet::from([0, 2]))]);
+        let topics =
+            ShareStateTopics::from([(id, ShareStateTopic { name: Arc::from("t"), partitions: BTreeSet::from([1]) })]);
+        let states = ShareStateMetadata {
             initializing: topics.clone(),
             initialized: topics,
             deleting: BTreeMap::from([(id, Arc::from("t"))]),

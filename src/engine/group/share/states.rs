@@ -5,11 +5,11 @@
 use crate::coordinator::CoordinatorContext;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
-use crate::group::share::record::{ShareGroupRecord, StateTopic, StateTopics};
-use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::group::share::record::{ShareGroupRecord, ShareStateTopic, ShareStateTopics};
+use crate::group::{GroupOutcome, GroupPostCommit};
 use crate::io::Ctx;
 use crate::observe::GroupEvent;
-use crate::share::state_client::{ShareOperation, ShareOperationKind};
+use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
@@ -23,14 +23,14 @@ impl GroupShard {
 
     /// Starts work when the group's records are committed (`GroupCoordinatorService.persisterInitialize`). A coordinator
     /// that was replaced does not know it: its late requests would change states in use.
-    fn begin_share_work(
+    fn queue_share_operation(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         records: Vec<GroupRecord>,
-        work: ShareOperation,
+        operation: MultiShareStateOp,
     ) {
-        let follow_ups = vec![GroupFollowUp::ShareWork(Box::new(work))];
+        let follow_ups = vec![GroupPostCommit::ShareWork(Box::new(operation))];
         self.apply_outcome(
             cx,
             context,
@@ -39,7 +39,7 @@ impl GroupShard {
     }
 
     /// Asks share coordinators to initialize states.
-    pub(super) fn initialize_states(
+    pub(super) fn initialize_share_states(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -51,8 +51,8 @@ impl GroupShard {
         group.is_initializing = true;
         let op = ShareStateOp::Initialize { state_epoch, start_offset: NO_START_OFFSET };
         let requests = missing.into_iter().map(|partition| state_request(id, partition, op.clone())).collect();
-        let kind = ShareOperationKind::Initialize { group: Arc::clone(id) };
-        self.begin_share_work(cx, context, Vec::new(), ShareOperation { kind, requests });
+        let kind = MultiShareStateOpKind::Initialize { group: Arc::clone(id) };
+        self.queue_share_operation(cx, context, Vec::new(), MultiShareStateOp { kind, requests });
     }
 
     /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
@@ -69,17 +69,17 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
-        let mut update = self.share_update(context, id);
-        let mut states = update.image().states();
+        let mut update = self.begin_share_update(context, id);
+        let mut states = update.image().state_metadata();
         for id in initialized {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
             if let Some(of) = states.initializing.get_mut(&id.topic) {
                 of.partitions.remove(&id.partition);
             }
-            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+            let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
-        update.set_states(states);
+        update.set_state_metadata(states);
         self.apply_outcome(cx, context, GroupOutcome { records: update.into_records(), ..GroupOutcome::default() });
     }
 
@@ -94,12 +94,12 @@ impl GroupShard {
         if self.share_group(id).is_none() {
             return;
         }
-        let mut update = self.share_update(context, id);
-        let mut states = update.image().states();
-        let is_left = |topic: &TopicId, _: &mut StateTopic| !deleted.contains(topic);
+        let mut update = self.begin_share_update(context, id);
+        let mut states = update.image().state_metadata();
+        let is_left = |topic: &TopicId, _: &mut ShareStateTopic| !deleted.contains(topic);
         states.initialized.retain(is_left);
         states.initializing.retain(is_left);
-        update.set_states(states);
+        update.set_state_metadata(states);
         self.apply_outcome(cx, context, GroupOutcome { records: update.into_records(), ..GroupOutcome::default() });
     }
 
@@ -118,7 +118,7 @@ impl GroupShard {
     /// `GROUP_ID_NOT_FOUND` if the name belongs to a group of another type, or `NON_EMPTY_GROUP`.
     pub(crate) fn check_share_offsets_alterable(&self, id: &str) -> Result<(), ErrorCode> {
         match self.share_group(id) {
-            None if !self.is_other_kind(id) => Ok(()),
+            None if !self.has_non_share_group(id) => Ok(()),
             _ => self.check_share_group_empty(id),
         }
     }
@@ -130,48 +130,53 @@ impl GroupShard {
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         offsets: &[(PartitionId, i64)],
-        kind: ShareOperationKind,
+        kind: MultiShareStateOpKind,
     ) {
         if offsets.is_empty() {
-            return self.begin_share_work(cx, context, Vec::new(), ShareOperation { kind, requests: Vec::new() });
+            return self.queue_share_operation(
+                cx,
+                context,
+                Vec::new(),
+                MultiShareStateOp { kind, requests: Vec::new() },
+            );
         }
-        let mut update = self.share_update(context, id);
-        if self.groups.contains_key(id) {
+        let mut update = self.begin_share_update(context, id);
+        if self.classic_groups.contains_key(id) {
             update.delete_classic_group();
         }
-        let mut states = update.image().states();
+        let mut states = update.image().state_metadata();
         for (id, _) in offsets {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+            let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initializing.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
-        update.set_states(states);
+        update.set_state_metadata(states);
         update.remove_members(&[]);
         let state_epoch = update.image().epoch();
         let op = |(partition, start_offset): &(PartitionId, i64)| {
             state_request(id, *partition, ShareStateOp::Initialize { state_epoch, start_offset: *start_offset })
         };
         let requests = offsets.iter().map(op).collect();
-        self.begin_share_work(cx, context, update.into_records(), ShareOperation { kind, requests });
+        self.queue_share_operation(cx, context, update.into_records(), MultiShareStateOp { kind, requests });
     }
 
     /// Deletes the states of a share group in some topics. Writes its record about states again, which only a coordinator
     /// that was not replaced can commit.
-    pub(crate) fn delete_states(
+    pub(crate) fn delete_share_states(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         is_selected: impl Fn(TopicId) -> bool,
-        kind: ShareOperationKind,
+        kind: MultiShareStateOpKind,
     ) {
         let Some(image) = self.share_group(id) else { return };
         let states = image.state_partitions().into_iter().filter(|state| is_selected(state.topic));
         let requests: Vec<ShareStateRequest> =
             states.map(|state| state_request(id, state, ShareStateOp::Delete)).collect();
-        let record = ShareGroupRecord::States(Some(image.states()));
+        let record = ShareGroupRecord::States(Some(image.state_metadata()));
         let record = (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
-        self.begin_share_work(cx, context, record.into_iter().collect(), ShareOperation { kind, requests });
+        self.queue_share_operation(cx, context, record.into_iter().collect(), MultiShareStateOp { kind, requests });
     }
 
     /// The states of a share group are deleted: deletes the group too.
@@ -191,7 +196,7 @@ impl GroupShard {
         let records = self.share_group(id).map(|image| image.tombstones()).unwrap_or_default();
         let outcome = GroupOutcome {
             records: records.into_iter().map(of_share).collect(),
-            follow_ups: vec![GroupFollowUp::GroupDeleted { request, index }],
+            follow_ups: vec![GroupPostCommit::GroupDeleted { request, index }],
             events: vec![GroupEvent::Deleted { group: id.to_string() }],
             ..GroupOutcome::default()
         };
@@ -203,8 +208,8 @@ impl GroupShard {
         let ids: Vec<Arc<str>> = self.shares.keys().cloned().collect();
         for id in ids {
             let Some(image) = self.share_group(&id) else { continue };
-            let states = image.states();
-            let all = |topics: &StateTopics| topics.keys().copied().collect::<Vec<TopicId>>();
+            let states = image.state_metadata();
+            let all = |topics: &ShareStateTopics| topics.keys().copied().collect::<Vec<TopicId>>();
             let known = all(&states.initialized).into_iter().chain(all(&states.initializing));
             let deleted: BTreeSet<TopicId> =
                 known.filter(|topic| !context.env.image.topics.contains_key(topic)).collect();

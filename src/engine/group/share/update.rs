@@ -2,13 +2,15 @@
 //! `GroupMetadataManager.shareGroupHeartbeat`). Nothing of it is valid before the records are appended.
 
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::record::{GroupEpoch, Partitions};
+use crate::group::consumer::record::{GroupEpoch, PartitionSet};
 use crate::group::consumer::update::GroupError;
 use crate::group::image::metadata_hash;
 use crate::group::record::GroupRecord;
-use crate::group::share::assignor::{self, ShareMemberSpec};
+use crate::group::share::assignor::{self, ShareAssignorMember};
 use crate::group::share::image::ShareGroupImage;
-use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata, StateTopic};
+use crate::group::share::record::{
+    ShareAssignment, ShareGroupRecord, ShareMember, ShareStateMetadata, ShareStateTopic,
+};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::BTreeSet;
@@ -93,8 +95,8 @@ impl<'a> ShareGroupUpdate<'a> {
             self.push(ShareGroupRecord::Member(Arc::clone(&heartbeat.member), Some(member)));
         }
         self.update_target_assignment(has_changed);
-        let before = self.image.current(&heartbeat.member);
-        let (epoch, assigned) = (self.image.target_epoch(), self.image.target(&heartbeat.member));
+        let before = self.image.current_assignment(&heartbeat.member);
+        let (epoch, assigned) = (self.image.target_epoch(), self.image.target_assignment(&heartbeat.member));
         // A member with an older epoch has not received the response with the new one.
         let is_behind = heartbeat.epoch == 0 || heartbeat.epoch != before.epoch;
         let sends_assignment = is_behind || heartbeat.topics.is_some() || before.assigned != assigned;
@@ -102,7 +104,7 @@ impl<'a> ShareGroupUpdate<'a> {
             let current = ShareAssignment { epoch, previous_epoch: before.epoch, assigned };
             self.push(ShareGroupRecord::Current(Arc::clone(&heartbeat.member), Some(current)));
         }
-        Ok((self.image.current(&heartbeat.member), sends_assignment))
+        Ok((self.image.current_assignment(&heartbeat.member), sends_assignment))
     }
 
     /// Checks a member's epoch. The previous one is valid too, because the response with the new one may be lost.
@@ -111,7 +113,7 @@ impl<'a> ShareGroupUpdate<'a> {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
             return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
         }
-        let current = self.image.current(&heartbeat.member);
+        let current = self.image.current_assignment(&heartbeat.member);
         if heartbeat.epoch == current.epoch || heartbeat.epoch == current.previous_epoch {
             return Ok(());
         }
@@ -134,12 +136,12 @@ impl<'a> ShareGroupUpdate<'a> {
     }
 
     /// The subscribed partitions that have a state.
-    fn assignable_partitions(&self) -> Partitions {
-        let states = self.image.states();
+    fn assignable_partitions(&self) -> PartitionSet {
+        let states = self.image.state_metadata();
         let exists = |id: &TopicId, number: &i32| self.metadata.partition(PartitionId::new(*id, *number)).is_some();
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
-        let of = |(id, topic): (&TopicId, &StateTopic)| {
+        let of = |(id, topic): (&TopicId, &ShareStateTopic)| {
             (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<BTreeSet<i32>>())
         };
         topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
@@ -163,13 +165,13 @@ impl<'a> ShareGroupUpdate<'a> {
         self.push(ShareGroupRecord::Epoch(Some(GroupEpoch { epoch, metadata_hash })));
         let candidate = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
             let topics = member.topics.iter().filter_map(|name| self.metadata.topic_by_name(name));
-            ShareMemberSpec {
+            ShareAssignorMember {
                 member: Arc::clone(id),
                 topics: topics.map(|topic| topic.id).collect(),
-                target: self.image.target(id),
+                target: self.image.target_assignment(id),
             }
         };
-        let candidates: Vec<ShareMemberSpec> = self.image.members().map(candidate).collect();
+        let candidates: Vec<ShareAssignorMember> = self.image.members().map(candidate).collect();
         let targets = assignor::assign(&candidates, &partitions);
         for (candidate, (id, target)) in candidates.iter().zip(targets) {
             if candidate.target != target {
@@ -180,36 +182,36 @@ impl<'a> ShareGroupUpdate<'a> {
     }
 
     /// Marks subscribed partitions without a state as initializing, and returns all that are to be initialized now.
-    pub fn start_missing_states(&mut self) -> Vec<PartitionId> {
-        let mut states = self.image.states();
+    pub fn mark_initializing(&mut self) -> Vec<PartitionId> {
+        let mut states = self.image.state_metadata();
         let mut missing = Vec::new();
         for id in self.subscribed_topics() {
             let topic = &self.metadata.topics[&id];
             for number in topic.partitions.keys() {
                 let is_there = states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
                 if !is_there && !states.deleting.contains_key(&id) {
-                    let name = || StateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+                    let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
                     states.initializing.entry(id).or_insert_with(name).partitions.insert(*number);
                     missing.push(PartitionId::new(id, *number));
                 }
             }
         }
-        self.set_states(states);
+        self.set_state_metadata(states);
         missing
     }
 
     /// Records which partitions have a state, if that has changed.
-    pub fn set_states(&mut self, mut states: StatePartitionMetadata) {
+    pub fn set_state_metadata(&mut self, mut states: ShareStateMetadata) {
         states.initializing.retain(|_, of| !of.partitions.is_empty());
         states.initialized.retain(|_, of| !of.partitions.is_empty());
-        if states != self.image.states() {
+        if states != self.image.state_metadata() {
             self.push(ShareGroupRecord::States(Some(states)));
         }
     }
 }
 
 /// A hash of partitions; 0 for none.
-fn hash_partitions(partitions: &Partitions) -> i64 {
+fn hash_partitions(partitions: &PartitionSet) -> i64 {
     if partitions.is_empty() {
         return 0;
     }

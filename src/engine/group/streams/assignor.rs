@@ -6,7 +6,7 @@
 //!
 //! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have either.
 
-use crate::group::streams::record::{TaskSet, Tasks};
+use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::ConfiguredTopology;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,25 +16,25 @@ type TaskId = (Arc<str>, i32);
 
 /// A member that can get tasks.
 #[derive(Debug, Clone)]
-pub struct StreamsMemberSpec {
+pub struct TaskAssignorMember {
     pub member: Arc<str>,
     pub process: Arc<str>,
     /// Its previous target.
-    pub target: TaskSet,
+    pub target: TasksByRole,
 }
 
 /// How many tasks a member may keep: its share of those that are left, over the members that do not have theirs yet.
-struct TaskQuota {
+struct MemberTaskQuota {
     tasks: usize,
     members: usize,
 }
 
-impl TaskQuota {
+impl MemberTaskQuota {
     fn per_member(&self) -> usize {
         self.tasks.div_ceil(self.members.max(1))
     }
 
-    /// Notes a member's new number of tasks.
+    /// Records a member's new number of tasks.
     fn record_count(&mut self, count: usize) {
         if count == self.per_member() {
             self.members = self.members.saturating_sub(1);
@@ -44,28 +44,28 @@ impl TaskQuota {
 }
 
 /// The assignment so far.
-struct AssignmentState<'a> {
-    candidates: &'a [StreamsMemberSpec],
-    assigned: Vec<TaskSet>,
+struct TaskAssignmentState<'a> {
+    candidates: &'a [TaskAssignorMember],
+    assigned: Vec<TasksByRole>,
     /// How many tasks each member has.
     counts: Vec<usize>,
     /// How many members each process has, how many tasks, and which.
     processes: BTreeMap<&'a str, (usize, usize, BTreeSet<TaskId>)>,
 }
 
-impl<'a> AssignmentState<'a> {
-    fn new(candidates: &'a [StreamsMemberSpec]) -> AssignmentState<'a> {
+impl<'a> TaskAssignmentState<'a> {
+    fn new(candidates: &'a [TaskAssignorMember]) -> TaskAssignmentState<'a> {
         let mut processes: BTreeMap<&str, (usize, usize, BTreeSet<TaskId>)> = BTreeMap::new();
         for candidate in candidates {
             processes.entry(&candidate.process).or_default().0 += 1;
         }
-        let assigned = vec![TaskSet::default(); candidates.len()];
-        AssignmentState { candidates, assigned, counts: vec![0; candidates.len()], processes }
+        let assigned = vec![TasksByRole::default(); candidates.len()];
+        TaskAssignmentState { candidates, assigned, counts: vec![0; candidates.len()], processes }
     }
 
     fn assign_task(&mut self, index: usize, task: &TaskId, is_active: bool) -> usize {
         let tasks = &mut self.assigned[index];
-        let to: &mut Tasks = if is_active { &mut tasks.active } else { &mut tasks.standby };
+        let to: &mut SubtopologyTasks = if is_active { &mut tasks.active } else { &mut tasks.standby };
         to.entry(Arc::clone(&task.0)).or_default().insert(task.1);
         self.counts[index] += 1;
         let process = self.processes.get_mut(&*self.candidates[index].process).expect("every process is there");
@@ -90,17 +90,17 @@ impl<'a> AssignmentState<'a> {
     }
 }
 
-fn contains_task(tasks: &Tasks, (subtopology, number): &TaskId) -> bool {
+fn contains_task(tasks: &SubtopologyTasks, (subtopology, number): &TaskId) -> bool {
     tasks.get(subtopology).is_some_and(|numbers| numbers.contains(number))
 }
 
 /// Computes each member's target.
 pub fn assign(
-    candidates: &[StreamsMemberSpec],
+    candidates: &[TaskAssignorMember],
     topology: &ConfiguredTopology,
     standbys: usize,
-) -> BTreeMap<Arc<str>, TaskSet> {
-    let mut state = AssignmentState::new(candidates);
+) -> BTreeMap<Arc<str>, TasksByRole> {
+    let mut state = TaskAssignmentState::new(candidates);
     let tasks_of = |is_stateful: bool| -> Vec<TaskId> {
         let matching = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
         matching.flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number))).collect()
@@ -112,14 +112,14 @@ pub fn assign(
     candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(state.assigned).collect()
 }
 
-fn assign_active(state: &mut AssignmentState, tasks: &[TaskId], total: usize) {
-    let mut quota = TaskQuota { tasks: total, members: state.candidates.len() };
+fn assign_active(state: &mut TaskAssignmentState, tasks: &[TaskId], total: usize) {
+    let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
     for count in state.counts.clone().into_iter().filter(|count| *count > 0) {
         quota.record_count(count);
     }
     let mut left: Vec<&TaskId> = tasks.iter().collect();
     // Where it runs, then where its state is.
-    let holds: [fn(&StreamsMemberSpec, &TaskId) -> bool; 2] = [
+    let holds: [fn(&TaskAssignorMember, &TaskId) -> bool; 2] = [
         |candidate, task| contains_task(&candidate.target.active, task),
         |candidate, task| {
             contains_task(&candidate.target.standby, task) || contains_task(&candidate.target.warmup, task)
@@ -144,11 +144,11 @@ fn assign_active(state: &mut AssignmentState, tasks: &[TaskId], total: usize) {
     }
 }
 
-fn assign_standby(state: &mut AssignmentState, tasks: &[TaskId], standbys: usize) {
+fn assign_standby(state: &mut TaskAssignmentState, tasks: &[TaskId], standbys: usize) {
     let members = state.candidates.len().max(1);
     let max_tasks = (state.counts.iter().sum::<usize>() + tasks.len() * standbys).div_ceil(members);
-    // Who runs a task has its state, and would be a good standby if another runs it now.
-    let has_state = |candidate: &StreamsMemberSpec, task: &TaskId| {
+    // A member that runs a task has its state, and would be a good standby if another runs it now.
+    let has_state = |candidate: &TaskAssignorMember, task: &TaskId| {
         contains_task(&candidate.target.standby, task)
             || contains_task(&candidate.target.active, task)
             || contains_task(&candidate.target.warmup, task)
@@ -180,16 +180,16 @@ mod tests {
         }
     }
 
-    fn candidate(member: &str, process: &str, target: TaskSet) -> StreamsMemberSpec {
-        StreamsMemberSpec { member: Arc::from(member), process: Arc::from(process), target }
+    fn candidate(member: &str, process: &str, target: TasksByRole) -> TaskAssignorMember {
+        TaskAssignorMember { member: Arc::from(member), process: Arc::from(process), target }
     }
 
-    fn active(all: &[(&str, &[i32])]) -> TaskSet {
-        TaskSet { active: tasks(all), ..TaskSet::default() }
+    fn active(all: &[(&str, &[i32])]) -> TasksByRole {
+        TasksByRole { active: tasks(all), ..TasksByRole::default() }
     }
 
-    fn count(set: &TaskSet) -> (usize, usize) {
-        let count = |tasks: &Tasks| tasks.values().map(BTreeSet::len).sum();
+    fn count(set: &TasksByRole) -> (usize, usize) {
+        let count = |tasks: &SubtopologyTasks| tasks.values().map(BTreeSet::len).sum();
         (count(&set.active), count(&set.standby))
     }
 
@@ -199,7 +199,7 @@ mod tests {
         let old = [candidate("a", "p", active(&[("0", &[0, 1])])), candidate("b", "q", active(&[("0", &[2, 3])]))];
         let same = assign(&old, &four, 0);
         assert_eq!((&same["a"], &same["b"]), (&old[0].target, &old[1].target));
-        let with_third = [&old[..], &[candidate("c", "r", TaskSet::default())]].concat();
+        let with_third = [&old[..], &[candidate("c", "r", TasksByRole::default())]].concat();
         let shared = assign(&with_third, &four, 0);
         assert_eq!(["a", "b", "c"].map(|member| count(&shared[member]).0), [2, 1, 1]);
         assert!(contains_task(
@@ -211,7 +211,7 @@ mod tests {
     #[test]
     fn tasks_with_state_and_without_are_balanced_on_their_own() {
         let both = topology(&[("0", 2), ("1", 2)], &["1"]);
-        let members = [candidate("a", "p", TaskSet::default()), candidate("b", "q", TaskSet::default())];
+        let members = [candidate("a", "p", TasksByRole::default()), candidate("b", "q", TasksByRole::default())];
         let shared = assign(&members, &both, 0);
         for member in ["a", "b"] {
             assert_eq!((shared[member].active["0"].len(), shared[member].active["1"].len()), (1, 1));
@@ -222,7 +222,7 @@ mod tests {
     fn standbys_are_in_other_processes_and_take_over() {
         let two = topology(&[("0", 2)], &["0"]);
         let members = [("a", "p"), ("b", "p"), ("c", "q")]
-            .map(|(member, process)| candidate(member, process, TaskSet::default()));
+            .map(|(member, process)| candidate(member, process, TasksByRole::default()));
         let shared = assign(&members, &two, 1);
         let process_has = |process: &str, number: i32| {
             let of = members.iter().filter(|member| *member.process == *process);
@@ -238,7 +238,7 @@ mod tests {
         let target = |member: &str| shared[member].clone();
         let left = [candidate("c", "q", target("c"))];
         assert_eq!(count(&assign(&left, &two, 1)["c"]), (2, 0), "there is no other process");
-        let with_new = [candidate("c", "q", target("c")), candidate("d", "r", TaskSet::default())];
+        let with_new = [candidate("c", "q", target("c")), candidate("d", "r", TasksByRole::default())];
         let taken = assign(&with_new, &two, 0);
         assert_eq!((count(&taken["c"]).0, count(&taken["d"]).0), (1, 1));
     }

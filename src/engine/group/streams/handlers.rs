@@ -3,19 +3,19 @@
 
 use crate::controller::configs::{StreamsGroupSettings, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::GroupState;
+use crate::group::classic::ClassicGroupState;
 use crate::group::consumer::record::MemberState;
-use crate::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::group::consumer::update::{GroupEnv, GroupError};
+use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
 use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
-use crate::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
+use crate::group::streams::record::{StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::ConfiguredTopology;
 use crate::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
-use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
+use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
 use crate::io::{Ctx, RequestToken};
 use crate::time::Instant;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -51,17 +51,17 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a Streams group.
-    pub fn streams_timers(&self, id: &str) -> Option<&GroupTimers> {
+    pub fn streams_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.streams.get(id).map(|group| &group.timers)
     }
 
-    fn streams_update<'a>(
+    fn begin_streams_update<'a>(
         &'a self,
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
     ) -> StreamsGroupUpdate<'a> {
-        let env = GroupEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
+        let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.streams),
             None => Cow::Owned(StreamsGroupImage::default()),
@@ -70,7 +70,7 @@ impl GroupShard {
     }
 
     /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
-    pub(crate) fn streams_heartbeat(
+    pub(crate) fn handle_streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -80,10 +80,10 @@ impl GroupShard {
     ) -> Vec<CreatableTopic> {
         let result = match heartbeat.epoch {
             LEAVE_EPOCH => self.on_streams_leave(cx, context, id, heartbeat, token).map(|()| Vec::new()),
-            _ => self.on_streams_heartbeat(cx, context, id, heartbeat, token),
+            _ => self.try_streams_heartbeat(cx, context, id, heartbeat, token),
         };
-        result.unwrap_or_else(|rejection| {
-            cx.respond(token, heartbeat_error_response(&rejection));
+        result.unwrap_or_else(|error| {
+            cx.respond(token, heartbeat_error_response(&error));
             Vec::new()
         })
     }
@@ -102,7 +102,10 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &StreamsHeartbeat,
     ) -> Result<(), GroupError> {
-        let other = self.groups.get(id).filter(|group| group.state() != GroupState::Empty || heartbeat.epoch != 0);
+        let other = self
+            .classic_groups
+            .get(id)
+            .filter(|group| group.state() != ClassicGroupState::Empty || heartbeat.epoch != 0);
         let image = self.streams_group(id);
         if other.is_some() || self.consumer_group(id).is_some() || self.shares.contains_key(id) {
             return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} is not a streams group.")));
@@ -120,7 +123,7 @@ impl GroupShard {
         Ok(())
     }
 
-    fn on_streams_heartbeat(
+    fn try_streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -133,8 +136,8 @@ impl GroupShard {
         let known = self.streams.get(id).filter(|group| !group.timers.has_new_topics(metadata_end));
         let known = known.and_then(|group| group.topology.clone());
         let initial_delay_until = self.initial_delay_end(cx, context, id);
-        let mut update = self.streams_update(cx, context, id);
-        if self.groups.contains_key(id) {
+        let mut update = self.begin_streams_update(cx, context, id);
+        if self.classic_groups.contains_key(id) {
             update.delete_classic_group();
         }
         if initial_delay_until.is_some() {
@@ -161,12 +164,12 @@ impl GroupShard {
             group.initial_delay_until = initial_delay_until;
             group.record_shutdown_request(heartbeat);
             group.endpoint_epoch += i32::from(result.moves_endpoint);
-            group.timers.set(&heartbeat.member, MemberTimer::Session, session);
+            group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session);
             if result.current.state == MemberState::UnrevokedPartitions {
                 let until = cx.now.plus_millis(revocation.unwrap_or(0));
-                group.timers.set_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
+                group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
             } else {
-                group.timers.clear(&heartbeat.member, MemberTimer::Revocation);
+                group.timers.cancel_timer(&heartbeat.member, MemberTimer::Revocation);
             }
         }
         self.reschedule(id);
@@ -205,7 +208,7 @@ impl GroupShard {
             let what = "encountered a fatal error and requested a shutdown for the entire application.";
             add_status(SHUTDOWN_APPLICATION, &format!("Streams group member {member} {what}"));
         }
-        let tasks = |tasks: &Tasks| result.has_new_tasks.then(|| task_ids(tasks));
+        let tasks = |tasks: &SubtopologyTasks| result.has_new_tasks.then(|| tasks_to_wire(tasks));
         let endpoint_epoch = group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
         let endpoints = || endpoints(image, &result.topology);
         StreamsGroupHeartbeatResponse {
@@ -242,7 +245,7 @@ impl GroupShard {
         }
         let member_id = text(&heartbeat.member);
         let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
-        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
@@ -255,9 +258,9 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupFollowUp>,
+        follow_ups: Vec<GroupPostCommit>,
     ) {
-        let mut update = self.streams_update(cx, context, id);
+        let mut update = self.begin_streams_update(cx, context, id);
         let before = progress(update.image());
         update.remove_members(members);
         let after = progress(update.image());
@@ -274,7 +277,7 @@ impl GroupShard {
     /// The tombstones of an empty Streams group that another group replaces.
     pub(in crate::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
         let image = self.appended.group(id).map(|group| &group.streams).filter(|image| !image.has_no_records());
-        let of_streams = |record: StreamsRecord| GroupRecord::Streams { group: Arc::clone(id), record };
+        let of_streams = |record: StreamsGroupRecord| GroupRecord::Streams { group: Arc::clone(id), record };
         image.map(StreamsGroupImage::tombstones).unwrap_or_default().into_iter().map(of_streams).collect()
     }
 }
@@ -285,7 +288,7 @@ fn settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
 }
 
 /// Tasks in the form of the protocol.
-pub fn task_ids(tasks: &Tasks) -> Vec<TaskIds> {
+pub fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
     let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| TaskIds {
         subtopology_id: text(id),
         partitions: numbers.iter().copied().collect(),
@@ -297,7 +300,7 @@ pub fn task_ids(tasks: &Tasks) -> Vec<TaskIds> {
 pub fn task_partitions<'a>(
     image: &StreamsGroupImage,
     partitions_in: impl Fn(&str) -> Option<i32>,
-    sets: impl IntoIterator<Item = &'a Tasks>,
+    sets: impl IntoIterator<Item = &'a SubtopologyTasks>,
 ) -> BTreeMap<Arc<str>, BTreeSet<i32>> {
     let mut partitions: BTreeMap<Arc<str>, BTreeSet<i32>> = BTreeMap::new();
     let subtopologies = image.topology().map(|topology| topology.subtopologies.as_slice()).unwrap_or_default();
@@ -315,7 +318,7 @@ pub fn task_partitions<'a>(
 
 /// The partitions of each process that answers interactive queries.
 fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
-    let to_wire = |sets: &[&Tasks]| {
+    let to_wire = |sets: &[&SubtopologyTasks]| {
         let found = task_partitions(image, |topic| topology.partitions.get(topic).copied(), sets.iter().copied());
         let one = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| TopicPartition {
             topic: text(&topic),
@@ -325,7 +328,7 @@ fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<En
     };
     let endpoint = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| {
         let (host, port) = member.endpoint.as_ref()?;
-        let TaskSet { active, standby, warmup } = image.current(id).assigned;
+        let TasksByRole { active, standby, warmup } = image.current_assignment(id).assigned;
         Some(EndpointToPartitions {
             user_endpoint: Endpoint { host: text(host), port: *port },
             active_partitions: to_wire(&[&active]),
@@ -336,10 +339,10 @@ fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<En
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(rejection: &GroupError) -> StreamsGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupError) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
-        error_code: rejection.error.code(),
-        error_message: Some(text(&rejection.message)).filter(|_| !rejection.message.is_empty()),
+        error_code: error.error.code(),
+        error_message: Some(text(&error.message)).filter(|_| !error.message.is_empty()),
         ..StreamsGroupHeartbeatResponse::default()
     }
 }

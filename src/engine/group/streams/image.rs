@@ -4,7 +4,7 @@
 use crate::group::apply_entry;
 use crate::group::consumer::record::MemberState;
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
+    NOT_VALIDATED, StreamsAssignment, StreamsGroupEpoch, StreamsGroupRecord, StreamsMember, TasksByRole,
 };
 use kafkarium_protocol::messages::streams::Topology;
 use std::collections::BTreeMap;
@@ -42,11 +42,11 @@ impl StreamsGroupState {
 /// current tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsGroupImage {
-    epoch: Option<Arc<StreamsEpoch>>,
+    epoch: Option<Arc<StreamsGroupEpoch>>,
     target_epoch: Option<i32>,
     topology: Option<Arc<Topology>>,
     members: BTreeMap<Arc<str>, Arc<StreamsMember>>,
-    targets: BTreeMap<Arc<str>, Arc<TaskSet>>,
+    targets: BTreeMap<Arc<str>, Arc<TasksByRole>>,
     current_assignments: BTreeMap<Arc<str>, Arc<StreamsAssignment>>,
 }
 
@@ -67,7 +67,7 @@ impl StreamsGroupImage {
     }
 
     /// The group epoch, with its topics and settings.
-    pub fn epoch_metadata(&self) -> Option<&StreamsEpoch> {
+    pub fn epoch_metadata(&self) -> Option<&StreamsGroupEpoch> {
         self.epoch.as_deref()
     }
 
@@ -89,12 +89,12 @@ impl StreamsGroupImage {
     }
 
     /// A member's target tasks.
-    pub fn target(&self, member: &str) -> TaskSet {
+    pub fn target_assignment(&self, member: &str) -> TasksByRole {
         self.targets.get(member).map(|target| (**target).clone()).unwrap_or_default()
     }
 
     /// A member's current tasks; none, in epoch 0, for a new member.
-    pub fn current(&self, member: &str) -> StreamsAssignment {
+    pub fn current_assignment(&self, member: &str) -> StreamsAssignment {
         self.current_assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
@@ -133,24 +133,32 @@ impl StreamsGroupImage {
     }
 
     /// The tombstones of all its records.
-    pub fn tombstones(&self) -> Vec<StreamsRecord> {
+    pub fn tombstones(&self) -> Vec<StreamsGroupRecord> {
         let mut records = Vec::new();
-        records.extend(self.current_assignments.keys().map(|member| StreamsRecord::Current(Arc::clone(member), None)));
-        records.extend(self.targets.keys().map(|member| StreamsRecord::Target(Arc::clone(member), None)));
-        records.extend(self.members.keys().map(|member| StreamsRecord::Member(Arc::clone(member), None)));
-        records.extend([StreamsRecord::TargetEpoch(None), StreamsRecord::Topology(None), StreamsRecord::Epoch(None)]);
+        records.extend(
+            self.current_assignments.keys().map(|member| StreamsGroupRecord::Current(Arc::clone(member), None)),
+        );
+        records.extend(self.targets.keys().map(|member| StreamsGroupRecord::Target(Arc::clone(member), None)));
+        records.extend(self.members.keys().map(|member| StreamsGroupRecord::Member(Arc::clone(member), None)));
+        records.extend([
+            StreamsGroupRecord::TargetEpoch(None),
+            StreamsGroupRecord::Topology(None),
+            StreamsGroupRecord::Epoch(None),
+        ]);
         records
     }
 
     /// Applies a record.
-    pub fn apply(&mut self, record: &StreamsRecord) {
+    pub fn apply(&mut self, record: &StreamsGroupRecord) {
         match record {
-            StreamsRecord::Epoch(epoch) => self.epoch = epoch.clone().map(Arc::new),
-            StreamsRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            StreamsRecord::Topology(topology) => self.topology = topology.clone().map(Arc::new),
-            StreamsRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
-            StreamsRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
-            StreamsRecord::Current(member, value) => apply_entry(&mut self.current_assignments, member, value.as_ref()),
+            StreamsGroupRecord::Epoch(epoch) => self.epoch = epoch.clone().map(Arc::new),
+            StreamsGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
+            StreamsGroupRecord::Topology(topology) => self.topology = topology.clone().map(Arc::new),
+            StreamsGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
+            StreamsGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            StreamsGroupRecord::Current(member, value) => {
+                apply_entry(&mut self.current_assignments, member, value.as_ref())
+            }
         }
     }
 }

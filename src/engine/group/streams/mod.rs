@@ -21,7 +21,7 @@ pub mod topics;
 pub mod update;
 
 use crate::group::consumer::record::MemberState;
-use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsMember;
 use crate::group::streams::topics::ConfiguredTopology;
@@ -31,9 +31,9 @@ use std::sync::Arc;
 
 /// The part of a Streams group's state that is not in its records. It is lost with the coordinator.
 #[derive(Debug, Clone, Default)]
-pub struct StreamsGroup {
+pub struct StreamsGroupRuntime {
     /// Its members' timers, and when the topics were last checked.
-    pub timers: GroupTimers,
+    pub timers: GroupRuntimeState,
     /// The result of the last check of the topics.
     topology: Option<Arc<ConfiguredTopology>>,
     /// The first member that requested a shutdown of the application.
@@ -44,20 +44,20 @@ pub struct StreamsGroup {
     endpoint_epoch: i32,
 }
 
-impl StreamsGroup {
+impl StreamsGroupRuntime {
     /// The group of an image: its members' sessions start now.
-    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroup {
-        let mut group = StreamsGroup::default();
+    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupRuntime {
+        let mut group = StreamsGroupRuntime::default();
         for (id, member) in image.members() {
-            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
-            if image.current(id).state == MemberState::UnrevokedPartitions {
-                group.timers.set(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
+            group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
+            if image.current_assignment(id).state == MemberState::UnrevokedPartitions {
+                group.timers.set_timer(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
             }
         }
         group
     }
 
-    /// Notes a member's request to shut down the application. It may send that when it leaves.
+    /// Records a member's request to shut down the application. It may send that when it leaves.
     fn record_shutdown_request(&mut self, heartbeat: &StreamsHeartbeat) {
         if heartbeat.shuts_down {
             self.shut_down_by.get_or_insert_with(|| Arc::clone(&heartbeat.member));

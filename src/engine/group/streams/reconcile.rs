@@ -6,7 +6,7 @@
 
 use crate::group::consumer::record::MemberState;
 use crate::group::streams::image::StreamsGroupImage;
-use crate::group::streams::record::{StreamsAssignment, TaskRole, TaskSet, Tasks};
+use crate::group::streams::record::{StreamsAssignment, SubtopologyTasks, TaskRole, TasksByRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -41,11 +41,11 @@ impl OtherMembersTasks {
 }
 
 /// Iterates over tasks as pairs of subtopology and number.
-pub fn iter_tasks(tasks: &Tasks) -> impl Iterator<Item = (Arc<str>, i32)> {
+pub fn iter_tasks(tasks: &SubtopologyTasks) -> impl Iterator<Item = (Arc<str>, i32)> {
     tasks.iter().flat_map(|(id, numbers)| numbers.iter().map(move |number| (Arc::clone(id), *number)))
 }
 
-fn filter_tasks(tasks: &Tasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> Tasks {
+fn filter_tasks(tasks: &SubtopologyTasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> SubtopologyTasks {
     let some = tasks.iter().map(|(id, numbers)| {
         let retained: BTreeSet<i32> = numbers.iter().copied().filter(|number| keep(id, *number)).collect();
         (Arc::clone(id), retained)
@@ -53,12 +53,12 @@ fn filter_tasks(tasks: &Tasks, keep: impl Fn(&Arc<str>, i32) -> bool) -> Tasks {
     some.filter(|(_, numbers)| !numbers.is_empty()).collect()
 }
 
-fn contains_task(tasks: &Tasks, id: &str, number: i32) -> bool {
+fn contains_task(tasks: &SubtopologyTasks, id: &str, number: i32) -> bool {
     tasks.get(id).is_some_and(|numbers| numbers.contains(&number))
 }
 
 /// Whether a member still owns any of these. If it did not report its tasks, it may.
-fn still_owns(owned: Option<&TaskSet>, tasks: &TaskSet) -> bool {
+fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
     let Some(owned) = owned else { return true };
     TaskRole::ALL.iter().any(|role| {
         iter_tasks(tasks.by_role(*role)).any(|(id, number)| contains_task(owned.by_role(*role), &id, number))
@@ -69,8 +69,8 @@ fn still_owns(owned: Option<&TaskSet>, tasks: &TaskSet) -> bool {
 pub fn reconcile_step(
     current: &StreamsAssignment,
     target_epoch: i32,
-    target: &TaskSet,
-    owned: Option<&TaskSet>,
+    target: &TasksByRole,
+    owned: Option<&TasksByRole>,
     others: &OtherMembersTasks,
 ) -> StreamsAssignment {
     match current.state {
@@ -78,13 +78,13 @@ pub fn reconcile_step(
         MemberState::UnrevokedPartitions if still_owns(owned, &current.pending_revocation) => return current.clone(),
         _ => {}
     }
-    let retained = TaskSet::from_fn(|role| {
+    let retained = TasksByRole::from_fn(|role| {
         filter_tasks(current.assigned.by_role(role), |id, number| contains_task(target.by_role(role), id, number))
     });
-    let to_revoke = TaskSet::from_fn(|role| {
+    let to_revoke = TasksByRole::from_fn(|role| {
         filter_tasks(current.assigned.by_role(role), |id, number| !contains_task(target.by_role(role), id, number))
     });
-    let assignment_epochs = |set: &[&TaskSet]| -> BTreeMap<(Arc<str>, i32), i32> {
+    let assignment_epochs = |set: &[&TasksByRole]| -> BTreeMap<(Arc<str>, i32), i32> {
         let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
         let had = |task: &(Arc<str>, i32)| {
             current
@@ -106,7 +106,7 @@ pub fn reconcile_step(
         };
     }
     let mut is_waiting = false;
-    let assigned = TaskSet::from_fn(|role| {
+    let assigned = TasksByRole::from_fn(|role| {
         let available = filter_tasks(target.by_role(role), |id, number| {
             contains_task(retained.by_role(role), id, number) || !others.blocks(role, &(Arc::clone(id), number))
         });
@@ -119,7 +119,7 @@ pub fn reconcile_step(
         previous_epoch: current.epoch,
         state: if is_waiting { MemberState::UnreleasedPartitions } else { MemberState::Stable },
         assigned,
-        pending_revocation: TaskSet::default(),
+        pending_revocation: TasksByRole::default(),
     }
 }
 
@@ -128,9 +128,9 @@ mod tests {
     use super::*;
     use crate::group::streams::record::tests::tasks;
 
-    fn active(numbers: &[i32]) -> TaskSet {
+    fn active(numbers: &[i32]) -> TasksByRole {
         let all: &[(&str, &[i32])] = if numbers.is_empty() { &[] } else { &[("0", numbers)] };
-        TaskSet { active: tasks(all), ..TaskSet::default() }
+        TasksByRole { active: tasks(all), ..TasksByRole::default() }
     }
 
     fn others(active: &[i32], same_process: &[i32]) -> OtherMembersTasks {
@@ -170,7 +170,7 @@ mod tests {
         );
         let done = reconcile_step(&waiting, 3, &active(&[0, 1, 2]), None, &others(&[], &[]));
         assert_eq!((done.state, done.assigned), (MemberState::Stable, active(&[0, 1, 2])));
-        let standby = TaskSet { standby: tasks(&[("0", &[0])]), ..TaskSet::default() };
+        let standby = TasksByRole { standby: tasks(&[("0", &[0])]), ..TasksByRole::default() };
         let same_process =
             reconcile_step(&StreamsAssignment::default(), 1, &standby, Some(&active(&[])), &others(&[0], &[]));
         assert_eq!(same_process.state, MemberState::Stable, "another process runs it");

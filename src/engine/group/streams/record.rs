@@ -3,7 +3,9 @@
 //!
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
+use crate::coordinator::fields::{
+    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+};
 use crate::group::consumer::record::{MemberState, put_nullable, read_numbers};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::messages::WireField;
@@ -23,7 +25,7 @@ const VALUE_VERSION: i16 = 0;
 pub const NOT_VALIDATED: i32 = -1;
 
 /// Tasks by subtopology. Each subtopology has at least one.
-pub type Tasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
+pub type SubtopologyTasks = BTreeMap<Arc<str>, BTreeSet<i32>>;
 
 /// What a member does with a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,14 +45,14 @@ impl TaskRole {
 
 /// The tasks of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TaskSet {
-    pub active: Tasks,
-    pub standby: Tasks,
-    pub warmup: Tasks,
+pub struct TasksByRole {
+    pub active: SubtopologyTasks,
+    pub standby: SubtopologyTasks,
+    pub warmup: SubtopologyTasks,
 }
 
-impl TaskSet {
-    pub fn by_role(&self, role: TaskRole) -> &Tasks {
+impl TasksByRole {
+    pub fn by_role(&self, role: TaskRole) -> &SubtopologyTasks {
         match role {
             TaskRole::Active => &self.active,
             TaskRole::Standby => &self.standby,
@@ -59,8 +61,8 @@ impl TaskSet {
     }
 
     /// Builds a set from the tasks of each role.
-    pub fn from_fn(mut tasks_for: impl FnMut(TaskRole) -> Tasks) -> TaskSet {
-        TaskSet {
+    pub fn from_fn(mut tasks_for: impl FnMut(TaskRole) -> SubtopologyTasks) -> TasksByRole {
+        TasksByRole {
             active: tasks_for(TaskRole::Active),
             standby: tasks_for(TaskRole::Standby),
             warmup: tasks_for(TaskRole::Warmup),
@@ -74,7 +76,7 @@ impl TaskSet {
 
 /// The group epoch, with its topics and settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StreamsEpoch {
+pub struct StreamsGroupEpoch {
     /// The number of changes of members, topology and topics.
     pub epoch: i32,
     /// A hash of the topology's topics; 0 if it is not known.
@@ -113,40 +115,40 @@ pub struct StreamsAssignment {
     /// Its progress towards its target.
     pub state: MemberState,
     /// Tasks that it may run.
-    pub assigned: TaskSet,
+    pub assigned: TasksByRole,
     /// Tasks that it has to revoke and may still run.
-    pub pending_revocation: TaskSet,
+    pub pending_revocation: TasksByRole,
     /// The epoch in which it got each active task: from then on it may commit for it (KIP-1251).
     pub assignment_epochs: BTreeMap<(Arc<str>, i32), i32>,
 }
 
 /// A record of a Streams group. `None` as value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StreamsRecord {
+pub enum StreamsGroupRecord {
     /// The group epoch.
-    Epoch(Option<StreamsEpoch>),
+    Epoch(Option<StreamsGroupEpoch>),
     Member(Arc<str>, Option<StreamsMember>),
     TargetEpoch(Option<i32>),
     /// A member's target tasks.
-    Target(Arc<str>, Option<TaskSet>),
+    Target(Arc<str>, Option<TasksByRole>),
     /// A member's current tasks.
     Current(Arc<str>, Option<StreamsAssignment>),
     /// The application's topology.
     Topology(Option<Topology>),
 }
 
-impl StreamsRecord {
+impl StreamsGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 6] = [EPOCH_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, TOPOLOGY_KEY];
 
     pub fn key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
-            StreamsRecord::Epoch(_) => (EPOCH_KEY, None),
-            StreamsRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
-            StreamsRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
-            StreamsRecord::Target(member, _) => (TARGET_KEY, Some(member)),
-            StreamsRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
-            StreamsRecord::Topology(_) => (TOPOLOGY_KEY, None),
+            StreamsGroupRecord::Epoch(_) => (EPOCH_KEY, None),
+            StreamsGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
+            StreamsGroupRecord::TargetEpoch(_) => (TARGET_EPOCH_KEY, None),
+            StreamsGroupRecord::Target(member, _) => (TARGET_KEY, Some(member)),
+            StreamsGroupRecord::Current(member, _) => (CURRENT_KEY, Some(member)),
+            StreamsGroupRecord::Topology(_) => (TOPOLOGY_KEY, None),
         };
         encode_key(kind, group, member)
     }
@@ -156,49 +158,49 @@ impl StreamsRecord {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
         match self {
-            StreamsRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
-            StreamsRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
-            StreamsRecord::TargetEpoch(value) => {
+            StreamsGroupRecord::Epoch(value) => write_epoch(&mut to, value.as_ref()?),
+            StreamsGroupRecord::Member(_, value) => write_member(&mut to, value.as_ref()?),
+            StreamsGroupRecord::TargetEpoch(value) => {
                 to.put_i32((*value)?);
                 put_varint(&mut to, 0);
             }
-            StreamsRecord::Target(_, value) => {
+            StreamsGroupRecord::Target(_, value) => {
                 write_tasks(&mut to, value.as_ref()?, None);
                 put_varint(&mut to, 0);
             }
-            StreamsRecord::Current(_, value) => write_current(&mut to, value.as_ref()?),
-            StreamsRecord::Topology(value) => value.as_ref()?.write_to(&mut to),
+            StreamsGroupRecord::Current(_, value) => write_current_assignment(&mut to, value.as_ref()?),
+            StreamsGroupRecord::Topology(value) => value.as_ref()?.write_to(&mut to),
         }
         Some(to.freeze())
     }
 
-    /// Reads a key of one of [`StreamsRecord::KINDS`] (after its type and group) and its value.
+    /// Reads a key of one of [`StreamsGroupRecord::KINDS`] (after its type and group) and its value.
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut FieldReader,
+        key: &mut RecordFieldReader,
         value: Option<&[u8]>,
-    ) -> Result<StreamsRecord, MalformedRecordError> {
+    ) -> Result<StreamsGroupRecord, MalformedRecordError> {
         if kind == TOPOLOGY_KEY {
             let read = |bytes: &[u8]| {
                 let after_version = bytes.get(2..).ok_or(MalformedRecordError)?;
                 Topology::read_from(&mut Bytes::copy_from_slice(after_version)).map_err(|_| MalformedRecordError)
             };
-            return Ok(StreamsRecord::Topology(value.map(read).transpose()?));
+            return Ok(StreamsGroupRecord::Topology(value.map(read).transpose()?));
         }
-        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
-            EPOCH_KEY => StreamsRecord::Epoch(from.map(read_epoch).transpose()?),
-            MEMBER_KEY => StreamsRecord::Member(key.string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => StreamsRecord::TargetEpoch(from.map(FieldReader::int32).transpose()?),
+            EPOCH_KEY => StreamsGroupRecord::Epoch(from.map(read_epoch).transpose()?),
+            MEMBER_KEY => StreamsGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
+            TARGET_EPOCH_KEY => StreamsGroupRecord::TargetEpoch(from.map(RecordFieldReader::int32).transpose()?),
             TARGET_KEY => {
-                let read = |from: &mut FieldReader| read_tasks(from, &mut BTreeMap::new());
-                StreamsRecord::Target(key.string()?, from.map(read).transpose()?)
+                let read = |from: &mut RecordFieldReader| read_tasks(from, &mut BTreeMap::new());
+                StreamsGroupRecord::Target(key.string()?, from.map(read).transpose()?)
             }
-            CURRENT_KEY => StreamsRecord::Current(key.string()?, from.map(read_current).transpose()?),
+            CURRENT_KEY => StreamsGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
             _ => return Err(MalformedRecordError),
         })
     }
@@ -213,7 +215,7 @@ fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
     }
 }
 
-fn read_pairs(from: &mut FieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, MalformedRecordError> {
+fn read_pairs(from: &mut RecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, MalformedRecordError> {
     let mut pairs = BTreeMap::new();
     for _ in 0..from.array_length()?.unwrap_or(0) {
         pairs.insert(from.string()?, from.string()?);
@@ -222,7 +224,7 @@ fn read_pairs(from: &mut FieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, Ma
     Ok(pairs)
 }
 
-fn write_epoch(to: &mut BytesMut, value: &StreamsEpoch) {
+fn write_epoch(to: &mut BytesMut, value: &StreamsGroupEpoch) {
     to.put_i32(value.epoch);
     to.put_i64(value.metadata_hash);
     let mut configs = BytesMut::new();
@@ -238,17 +240,17 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpoch) {
     to.put_slice(&configs);
 }
 
-fn read_epoch(from: &mut FieldReader) -> Result<StreamsEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut RecordFieldReader) -> Result<StreamsGroupEpoch, MalformedRecordError> {
     let (epoch, metadata_hash) = (from.int32()?, from.int64()?);
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
     for (tag, bytes) in from.tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = FieldReader::flexible(bytes).int32()?,
-            1 => configs = read_pairs(&mut FieldReader::flexible(bytes))?,
+            0 => validated_topology_epoch = RecordFieldReader::flexible(bytes).int32()?,
+            1 => configs = read_pairs(&mut RecordFieldReader::flexible(bytes))?,
             _ => {}
         }
     }
-    Ok(StreamsEpoch { epoch, metadata_hash, validated_topology_epoch, configs })
+    Ok(StreamsGroupEpoch { epoch, metadata_hash, validated_topology_epoch, configs })
 }
 
 fn write_member(to: &mut BytesMut, member: &StreamsMember) {
@@ -272,7 +274,7 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_varint(to, 0);
 }
 
-fn read_member(from: &mut FieldReader) -> Result<StreamsMember, MalformedRecordError> {
+fn read_member(from: &mut RecordFieldReader) -> Result<StreamsMember, MalformedRecordError> {
     let mut member = StreamsMember {
         instance: from.nullable_string()?,
         rack: from.nullable_string()?,
@@ -293,7 +295,7 @@ fn read_member(from: &mut FieldReader) -> Result<StreamsMember, MalformedRecordE
 }
 
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
-fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
+fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
     for role in TaskRole::ALL {
         put_length(to, tasks.by_role(role).len());
         for (subtopology, numbers) in tasks.by_role(role) {
@@ -317,16 +319,16 @@ fn write_tasks(to: &mut BytesMut, tasks: &TaskSet, assignment_epochs: Option<&BT
 }
 
 fn read_tasks(
-    from: &mut FieldReader,
+    from: &mut RecordFieldReader,
     assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
-) -> Result<TaskSet, MalformedRecordError> {
+) -> Result<TasksByRole, MalformedRecordError> {
     let mut read = || {
-        let mut tasks = Tasks::new();
+        let mut tasks = SubtopologyTasks::new();
         for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
             let (subtopology, numbers) = (from.string()?, read_numbers(from)?);
             for (tag, bytes) in from.tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut FieldReader::flexible(bytes))?;
+                    let epochs = read_numbers(&mut RecordFieldReader::flexible(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
                     assignment_epochs.extend(task_ids.zip(epochs));
                 }
@@ -337,24 +339,24 @@ fn read_tasks(
         }
         Ok(tasks)
     };
-    Ok(TaskSet { active: read()?, standby: read()?, warmup: read()? })
+    Ok(TasksByRole { active: read()?, standby: read()?, warmup: read()? })
 }
 
-fn write_current(to: &mut BytesMut, value: &StreamsAssignment) {
+fn write_current_assignment(to: &mut BytesMut, value: &StreamsAssignment) {
     to.put_i32(value.epoch);
     to.put_i32(value.previous_epoch);
-    to.put_u8(value.state.number());
+    to.put_u8(value.state.code());
     write_tasks(to, &value.assigned, Some(&value.assignment_epochs));
     write_tasks(to, &value.pending_revocation, Some(&value.assignment_epochs));
     put_varint(to, 0);
 }
 
-fn read_current(from: &mut FieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut RecordFieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
     let mut assignment_epochs = BTreeMap::new();
     let current = StreamsAssignment {
         epoch: from.int32()?,
         previous_epoch: from.int32()?,
-        state: MemberState::from_number(from.int8()?.cast_unsigned()),
+        state: MemberState::from_code(from.int8()?.cast_unsigned()),
         assigned: read_tasks(from, &mut assignment_epochs)?,
         pending_revocation: read_tasks(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -369,7 +371,7 @@ pub(in crate::group) mod tests {
     use crate::group::record::GroupRecord;
 
     /// Tasks of subtopologies.
-    pub fn tasks(all: &[(&str, &[i32])]) -> Tasks {
+    pub fn tasks(all: &[(&str, &[i32])]) -> SubtopologyTasks {
         all.iter().map(|(subtopology, numbers)| (Arc::from(*subtopology), numbers.iter().copied().collect())).collect()
     }
 
@@ -377,10 +379,10 @@ pub(in crate::group) mod tests {
     fn every_record_and_its_tombstone_round_trip() {
         let (group, member): (Arc<str>, Arc<str>) = (Arc::from("shop"), Arc::from("a"));
         let pair = || (Arc::from("num.standby.replicas"), Arc::from("1"));
-        let set = TaskSet {
+        let set = TasksByRole {
             active: tasks(&[("0", &[0, 2]), ("1", &[1])]),
             standby: tasks(&[("1", &[0])]),
-            ..TaskSet::default()
+            ..TasksByRole::default()
         };
         let assignment_epochs =
             [("0", 0, 3), ("0", 2, 4), ("1", 1, 4)].map(|(id, number, epoch)| ((Arc::from(id), number), epoch));
@@ -397,22 +399,32 @@ pub(in crate::group) mod tests {
             assignment_epochs: assignment_epochs.into(),
             ..StreamsAssignment::default()
         };
-        let epoch =
-            StreamsEpoch { epoch: 4, metadata_hash: 9, validated_topology_epoch: 0, configs: BTreeMap::from([pair()]) };
+        let epoch = StreamsGroupEpoch {
+            epoch: 4,
+            metadata_hash: 9,
+            validated_topology_epoch: 0,
+            configs: BTreeMap::from([pair()]),
+        };
         let records = [
-            (StreamsRecord::Epoch(Some(epoch.clone())), StreamsRecord::Epoch(None)),
+            (StreamsGroupRecord::Epoch(Some(epoch.clone())), StreamsGroupRecord::Epoch(None)),
             (
-                StreamsRecord::Epoch(Some(StreamsEpoch { validated_topology_epoch: NOT_VALIDATED, ..epoch })),
-                StreamsRecord::Epoch(None),
+                StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch { validated_topology_epoch: NOT_VALIDATED, ..epoch })),
+                StreamsGroupRecord::Epoch(None),
             ),
             (
-                StreamsRecord::Member(Arc::clone(&member), Some(described)),
-                StreamsRecord::Member(Arc::clone(&member), None),
+                StreamsGroupRecord::Member(Arc::clone(&member), Some(described)),
+                StreamsGroupRecord::Member(Arc::clone(&member), None),
             ),
-            (StreamsRecord::TargetEpoch(Some(4)), StreamsRecord::TargetEpoch(None)),
-            (StreamsRecord::Target(Arc::clone(&member), Some(set)), StreamsRecord::Target(Arc::clone(&member), None)),
-            (StreamsRecord::Current(Arc::clone(&member), Some(current)), StreamsRecord::Current(member, None)),
-            (StreamsRecord::Topology(Some(Topology::default())), StreamsRecord::Topology(None)),
+            (StreamsGroupRecord::TargetEpoch(Some(4)), StreamsGroupRecord::TargetEpoch(None)),
+            (
+                StreamsGroupRecord::Target(Arc::clone(&member), Some(set)),
+                StreamsGroupRecord::Target(Arc::clone(&member), None),
+            ),
+            (
+                StreamsGroupRecord::Current(Arc::clone(&member), Some(current)),
+                StreamsGroupRecord::Current(member, None),
+            ),
+            (StreamsGroupRecord::Topology(Some(Topology::default())), StreamsGroupRecord::Topology(None)),
         ];
         for record in records.into_iter().flat_map(|(record, end)| [record, end]) {
             let record = GroupRecord::Streams { group: Arc::clone(&group), record };

@@ -5,13 +5,13 @@
 use crate::access::acl::Operation::{Create, Describe};
 use crate::access::login::ClientIdentity;
 use crate::access::rules::Authorizer;
-use crate::group::consumer::update::{GroupEnv, GroupError};
+use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
 use crate::group::record::GroupRecord;
-use crate::group::streams::assignor::{StreamsMemberSpec, assign};
+use crate::group::streams::assignor::{TaskAssignorMember, assign};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskRole, TaskSet,
+    NOT_VALIDATED, StreamsAssignment, StreamsGroupEpoch, StreamsGroupRecord, StreamsMember, TaskRole, TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
 use kafkarium_protocol::error::ErrorCode;
@@ -32,7 +32,7 @@ pub struct StreamsHeartbeat {
     pub rack: Option<Arc<str>>,
     pub rebalance_timeout_ms: Option<i32>,
     pub topology: Option<Topology>,
-    pub owned: Option<TaskSet>,
+    pub owned: Option<TasksByRole>,
     pub process: Option<Arc<str>>,
     pub endpoint: Option<(Arc<str>, u16)>,
     pub tags: Option<BTreeMap<Arc<str>, Arc<str>>>,
@@ -67,7 +67,7 @@ pub struct StreamsHeartbeatResult {
 #[derive(Debug)]
 pub struct StreamsGroupUpdate<'a> {
     group: Arc<str>,
-    env: GroupEnv<'a>,
+    env: GroupUpdateEnv<'a>,
     standbys: usize,
     is_delayed: bool,
     image: Cow<'a, StreamsGroupImage>,
@@ -78,7 +78,7 @@ impl<'a> StreamsGroupUpdate<'a> {
     /// An update without changes. `standbys` is the number of standby replicas of each stateful task.
     pub fn new(
         group: &Arc<str>,
-        env: GroupEnv<'a>,
+        env: GroupUpdateEnv<'a>,
         standbys: usize,
         image: Cow<'a, StreamsGroupImage>,
     ) -> StreamsGroupUpdate<'a> {
@@ -105,19 +105,19 @@ impl<'a> StreamsGroupUpdate<'a> {
         self.records.push(GroupRecord::Group { group: Arc::clone(&self.group), value: None });
     }
 
-    fn push(&mut self, record: StreamsRecord) {
+    fn push(&mut self, record: StreamsGroupRecord) {
         self.image.to_mut().apply(&record);
         self.records.push(GroupRecord::Streams { group: Arc::clone(&self.group), record });
     }
 
-    /// A member joins or sends a heartbeat. `known` is the result of a check of the current topics, if there was one.
+    /// A member joins or sends a heartbeat. `checked_topology` is the result of a check of the current topics, if there was one.
     ///
     /// # Errors
     /// The error for the client.
     pub fn handle_heartbeat(
         &mut self,
         heartbeat: &StreamsHeartbeat,
-        known: Option<Arc<ConfiguredTopology>>,
+        checked_topology: Option<Arc<ConfiguredTopology>>,
     ) -> Result<StreamsHeartbeatResult, GroupError> {
         let authorizer = Authorizer::for_client(self.env.metadata, self.env.config, heartbeat.client.as_deref());
         // The response names topics of the group's topology, which may differ from the request's.
@@ -127,16 +127,16 @@ impl<'a> StreamsGroupUpdate<'a> {
             return Err(GroupError::new(ErrorCode::TopicAuthorizationFailed, ""));
         }
         self.check_member_epoch(heartbeat)?;
-        let before = self.image.current(&heartbeat.member);
+        let before = self.image.current_assignment(&heartbeat.member);
         let is_new = self.image.member(&heartbeat.member).is_none();
         let updated = self.updated_member(heartbeat);
         let mut rises = self.image.member(&heartbeat.member).is_none_or(|member| **member != updated);
         if rises {
-            self.push(StreamsRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
+            self.push(StreamsGroupRecord::Member(Arc::clone(&heartbeat.member), Some(updated)));
         }
         let is_new_topology = self.accept_topology(heartbeat)?;
-        let topology = match known.filter(|_| !is_new_topology) {
-            Some(known) => known,
+        let topology = match checked_topology.filter(|_| !is_new_topology) {
+            Some(checked_topology) => checked_topology,
             None => {
                 let topology = self.image.topology().expect("it was just settled");
                 let found = configure_topics(topology, self.env.metadata);
@@ -180,9 +180,9 @@ impl<'a> StreamsGroupUpdate<'a> {
             let message = format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
             return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
         }
-        let current = self.image.current(&heartbeat.member);
+        let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
-            let has_it = |owned: &TaskSet, role: TaskRole| {
+            let has_it = |owned: &TasksByRole, role: TaskRole| {
                 iter_tasks(owned.by_role(role)).all(|(id, number)| {
                     current.assigned.by_role(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
                 })
@@ -227,7 +227,7 @@ impl<'a> StreamsGroupUpdate<'a> {
         let Some(requested) = &heartbeat.topology else { return Ok(false) };
         match self.image.topology() {
             None => {
-                self.push(StreamsRecord::Topology(Some(requested.clone())));
+                self.push(StreamsGroupRecord::Topology(Some(requested.clone())));
                 Ok(true)
             }
             // An older version of the application: its response has the status for that.
@@ -256,14 +256,17 @@ impl<'a> StreamsGroupUpdate<'a> {
     /// Raises the group epoch if the group, its topology, topics or settings have changed.
     fn raise_epoch(&mut self, has_changed: bool, topology: &ConfiguredTopology) {
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
-        let epoch_metadata = StreamsEpoch {
+        let epoch_metadata = StreamsGroupEpoch {
             epoch: self.image.epoch(),
             metadata_hash: topology.metadata_hash,
             validated_topology_epoch: if topology.is_ready() { newest } else { NOT_VALIDATED },
             configs: BTreeMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
         };
         if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
-            self.push(StreamsRecord::Epoch(Some(StreamsEpoch { epoch: epoch_metadata.epoch + 1, ..epoch_metadata })));
+            self.push(StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch {
+                epoch: epoch_metadata.epoch + 1,
+                ..epoch_metadata
+            })));
         }
     }
 
@@ -273,28 +276,28 @@ impl<'a> StreamsGroupUpdate<'a> {
         if self.is_delayed || self.image.target_epoch() >= epoch {
             return;
         }
-        let candidate = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| StreamsMemberSpec {
+        let candidate = |(id, member): (&Arc<str>, &Arc<StreamsMember>)| TaskAssignorMember {
             member: Arc::clone(id),
             process: Arc::clone(&member.process),
-            target: self.image.target(id),
+            target: self.image.target_assignment(id),
         };
-        let candidates: Vec<StreamsMemberSpec> = self.image.members().map(candidate).collect();
+        let candidates: Vec<TaskAssignorMember> = self.image.members().map(candidate).collect();
         let mut targets = match topology.is_ready() {
             true => assign(&candidates, topology, self.standbys),
             false => BTreeMap::new(),
         };
-        for StreamsMemberSpec { member, target, .. } in candidates {
+        for TaskAssignorMember { member, target, .. } in candidates {
             let new_target = targets.remove(&member).unwrap_or_default();
             if new_target != target {
-                self.push(StreamsRecord::Target(member, Some(new_target)));
+                self.push(StreamsGroupRecord::Target(member, Some(new_target)));
             }
         }
-        self.push(StreamsRecord::TargetEpoch(Some(epoch)));
+        self.push(StreamsGroupRecord::TargetEpoch(Some(epoch)));
     }
 
     /// Moves a member one step towards its target, if possible.
-    fn reconcile(&mut self, id: &Arc<str>, owned: Option<&TaskSet>) -> StreamsAssignment {
-        let current = self.image.current(id);
+    fn reconcile(&mut self, id: &Arc<str>, owned: Option<&TasksByRole>) -> StreamsAssignment {
+        let current = self.image.current_assignment(id);
         let process = self.image.member(id).map(|member| Arc::clone(&member.process)).unwrap_or_default();
         let target_epoch = self.image.target_epoch();
         let is_there = current.epoch == target_epoch && current.state == Default::default();
@@ -302,9 +305,9 @@ impl<'a> StreamsGroupUpdate<'a> {
             return current;
         }
         let others = OtherMembersTasks::collect(&self.image, id, &process);
-        let next = reconcile_step(&current, target_epoch, &self.image.target(id), owned, &others);
+        let next = reconcile_step(&current, target_epoch, &self.image.target_assignment(id), owned, &others);
         if next != current {
-            self.push(StreamsRecord::Current(Arc::clone(id), Some(next.clone())));
+            self.push(StreamsGroupRecord::Current(Arc::clone(id), Some(next.clone())));
         }
         next
     }
@@ -312,12 +315,15 @@ impl<'a> StreamsGroupUpdate<'a> {
     /// Removes members and their assignments, and raises the group epoch.
     pub fn remove_members(&mut self, ids: &[Arc<str>]) {
         for id in ids {
-            self.push(StreamsRecord::Current(Arc::clone(id), None));
-            self.push(StreamsRecord::Target(Arc::clone(id), None));
-            self.push(StreamsRecord::Member(Arc::clone(id), None));
+            self.push(StreamsGroupRecord::Current(Arc::clone(id), None));
+            self.push(StreamsGroupRecord::Target(Arc::clone(id), None));
+            self.push(StreamsGroupRecord::Member(Arc::clone(id), None));
         }
         if let Some(epoch_metadata) = self.image.epoch_metadata().cloned() {
-            self.push(StreamsRecord::Epoch(Some(StreamsEpoch { epoch: epoch_metadata.epoch + 1, ..epoch_metadata })));
+            self.push(StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch {
+                epoch: epoch_metadata.epoch + 1,
+                ..epoch_metadata
+            })));
         }
     }
 }

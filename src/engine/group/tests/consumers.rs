@@ -17,7 +17,7 @@ pub(super) type OwnedPartitions = BTreeMap<TopicId, BTreeSet<i32>>;
 
 /// A client with the consumer protocol. It revokes partitions at once, and reports that with its next heartbeat.
 #[derive(Debug, Clone)]
-pub(super) struct Consumer {
+pub(super) struct TestConsumer {
     pub(super) id: String,
     pub(super) epoch: i32,
     pub(super) owned: OwnedPartitions,
@@ -26,10 +26,10 @@ pub(super) struct Consumer {
     pub(super) regex: Option<String>,
 }
 
-impl Consumer {
-    pub(super) fn new(id: &str) -> Consumer {
+impl TestConsumer {
+    pub(super) fn new(id: &str) -> TestConsumer {
         let topics = vec![TOPIC.to_owned()];
-        Consumer { id: id.to_owned(), epoch: 0, owned: OwnedPartitions::new(), instance: None, topics, regex: None }
+        TestConsumer { id: id.to_owned(), epoch: 0, owned: OwnedPartitions::new(), instance: None, topics, regex: None }
     }
 
     pub(super) fn request(&self) -> m::ConsumerGroupHeartbeatRequest {
@@ -107,7 +107,7 @@ impl Cluster {
 }
 
 /// All members send heartbeats until nothing changes.
-pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut Consumer]) {
+pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut TestConsumer]) {
     for _ in 0..20 {
         let before: Vec<(i32, OwnedPartitions)> =
             consumers.iter().map(|consumer| (consumer.epoch, consumer.owned.clone())).collect();
@@ -126,7 +126,7 @@ pub(super) fn settle(cluster: &mut Cluster, consumers: &mut [&mut Consumer]) {
 #[test]
 fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     assert_eq!(cluster.consumer_state(), "Stable");
@@ -167,11 +167,11 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
 #[test]
 fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     a.heartbeat(&mut cluster);
     b.heartbeat(&mut cluster);
     assert_eq!((a.partitions(), b.partitions()), (vec![0, 1], vec![]));
-    let acknowledge = |a: &Consumer, owned: Option<Vec<TopicPartitions>>| {
+    let acknowledge = |a: &TestConsumer, owned: Option<Vec<TopicPartitions>>| {
         let request = a.request().with_rebalance_timeout_ms(-1).with_subscribed_topic_names(None);
         request.with_topic_partitions(owned)
     };
@@ -184,7 +184,7 @@ fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
     assert_eq!(a.on_response(&response), ErrorCode::None);
     assert_eq!((a.epoch, a.partitions().len()), (1, 1));
     b.heartbeat(&mut cluster);
-    assert_eq!(b.partitions(), Vec::<i32>::new(), "it has not said that it has heard");
+    assert_eq!(b.partitions(), Vec::<i32>::new(), "it has not acknowledged its assignment");
     let owned = a.request().topic_partitions;
     let response = cluster.consumer_heartbeat(acknowledge(&a, owned));
     assert_eq!((a.on_response(&response), a.epoch), (ErrorCode::None, 2));
@@ -196,7 +196,7 @@ fn a_partition_that_a_member_does_not_own_yet_is_not_revoked() {
 #[test]
 fn a_partition_that_is_reported_as_not_owned_twice_is_revoked() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     a.heartbeat(&mut cluster);
     b.heartbeat(&mut cluster);
     a.owned.clear();
@@ -211,7 +211,7 @@ fn a_partition_that_is_reported_as_not_owned_twice_is_revoked() {
 fn invalid_heartbeats_are_rejected() {
     let mut cluster = Cluster::new();
     let mut error_for = |change: &dyn Fn(&mut m::ConsumerGroupHeartbeatRequest)| {
-        let mut request = Consumer::new("a").request();
+        let mut request = TestConsumer::new("a").request();
         change(&mut request);
         ErrorCode::from_code(cluster.consumer_heartbeat(request).error_code)
     };
@@ -231,7 +231,7 @@ fn invalid_heartbeats_are_rejected() {
     assert_eq!(error_for(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
     assert_eq!(error_for(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
     assert!(cluster.shards().all(|shard| shard.appended().group(GROUP).is_none()), "nothing came of it");
-    let mut first = Consumer::new("").request();
+    let mut first = TestConsumer::new("").request();
     first.subscribed_topic_regex = None;
     let old = call!(cluster, ConsumerGroupHeartbeat, 0, first);
     assert_eq!(old.error_code, 0);
@@ -241,7 +241,7 @@ fn invalid_heartbeats_are_rejected() {
 #[test]
 fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
     let before = a.clone();
     assert_eq!(b.leave(&mut cluster, -1), ErrorCode::None);
@@ -254,9 +254,9 @@ fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
     let mut greedy = before.clone();
     greedy.owned.values_mut().for_each(|partitions| partitions.extend([9]));
     assert_eq!(greedy.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
-    let mut older = Consumer { epoch: 1, ..before.clone() };
+    let mut older = TestConsumer { epoch: 1, ..before.clone() };
     assert_eq!(older.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
-    let mut newer = Consumer { epoch: 4, ..before };
+    let mut newer = TestConsumer { epoch: 4, ..before };
     assert_eq!(newer.heartbeat(&mut cluster), ErrorCode::FencedMemberEpoch);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "it has left");
     // A fenced member rejoins under the same id.
@@ -269,7 +269,7 @@ fn a_member_with_another_epoch_is_fenced_unless_its_response_was_lost() {
 #[test]
 fn members_that_time_out_or_do_not_revoke_are_removed() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
     cluster.advance(9_000);
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
@@ -278,7 +278,7 @@ fn members_that_time_out_or_do_not_revoke_are_removed() {
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(a.partitions(), [0, 1]);
     // The other member returns; the first one sends heartbeats but does not revoke.
-    let mut b = Consumer::new("b");
+    let mut b = TestConsumer::new("b");
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     for _ in 0..3 {
         cluster.advance(3_000);
@@ -298,7 +298,7 @@ fn each_revocation_restarts_the_rebalance_timeout() {
     let mut cluster = Cluster::new();
     cluster.create_topic("more", 4);
     let new_consumer = |id: &str| {
-        let mut consumer = Consumer::new(id);
+        let mut consumer = TestConsumer::new(id);
         consumer.topics.push("more".to_owned());
         consumer
     };
@@ -329,7 +329,7 @@ fn each_revocation_restarts_the_rebalance_timeout() {
 #[test]
 fn assignments_follow_created_and_deleted_topics_and_partitions() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     a.topics.push("later".to_owned());
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.owned.len()), (1, 1));
@@ -353,7 +353,7 @@ fn assignments_follow_created_and_deleted_topics_and_partitions() {
 #[test]
 fn a_regex_is_resolved_and_follows_the_topics() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     a.topics.clear();
     a.regex = Some("order.*".to_owned());
     settle(&mut cluster, &mut [&mut a]);
@@ -369,21 +369,21 @@ fn a_regex_is_resolved_and_follows_the_topics() {
     assert_eq!(a.partitions(), [0]);
     let cluster = cluster.assert_replay_equals_live();
     let image = cluster.shards().find_map(|shard| shard.appended().group(GROUP)).expect("the group");
-    assert_eq!(image.consumer.regexes().count(), 0, "nobody uses it any more");
+    assert_eq!(image.consumer.regexes().count(), 0, "no member uses it any more");
 }
 
 #[test]
 fn a_static_member_keeps_its_assignment_after_it_leaves() {
     let mut cluster = Cluster::new();
-    let with_instance = |id: &str| Consumer { instance: Some("desk".to_owned()), ..Consumer::new(id) };
-    let (mut a, mut b) = (with_instance("a"), Consumer::new("b"));
+    let with_instance = |id: &str| TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new(id) };
+    let (mut a, mut b) = (with_instance("a"), TestConsumer::new("b"));
     settle(&mut cluster, &mut [&mut a, &mut b]);
     let had = a.partitions();
     let mut thief = with_instance("thief");
     assert_eq!(thief.heartbeat(&mut cluster), ErrorCode::UnreleasedInstanceId);
     assert_eq!(a.leave(&mut cluster, -2), ErrorCode::None);
     settle(&mut cluster, &mut [&mut b]);
-    assert_eq!(b.partitions().len(), 1, "nobody gets what it has");
+    assert_eq!(b.partitions().len(), 1, "no other member gets its partitions");
     let mut back = with_instance("a2");
     assert_eq!(back.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((back.epoch, back.partitions()), (b.epoch, had));
@@ -403,8 +403,8 @@ fn a_static_member_keeps_its_assignment_after_it_leaves() {
 #[test]
 fn an_administrator_removes_members() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
-    let mut desk = Consumer { instance: Some("desk".to_owned()), ..Consumer::new("c") };
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
+    let mut desk = TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new("c") };
     settle(&mut cluster, &mut [&mut a, &mut b, &mut desk]);
     assert_eq!(desk.leave(&mut cluster, -2), ErrorCode::None);
     let named = |id: &str, instance: Option<&str>| {
@@ -425,7 +425,7 @@ fn an_administrator_removes_members() {
 #[test]
 fn no_response_is_sent_before_its_records_are_committed() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     cluster.set_disk_slow(true);
     let first = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
     // The client repeats the request: nothing changes, but its response has to wait for the commit too.
@@ -447,7 +447,7 @@ fn no_response_is_sent_before_its_records_are_committed() {
 #[test]
 fn a_new_coordinator_loads_all_members_and_starts_their_sessions() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::None);
     let mut cluster = cluster.restart();
@@ -478,7 +478,7 @@ fn commit(cluster: &mut Cluster, version: i16, member: &str, epoch: i32, number:
 #[test]
 fn a_member_with_a_stale_epoch_commits_for_partitions_owned_since_then() {
     let mut cluster = Cluster::new();
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.partitions()), (1, vec![0, 1]));
     settle(&mut cluster, &mut [&mut a, &mut b]);
@@ -501,7 +501,7 @@ fn consumer_state(snapshot: &GroupSnapshot) -> Option<ConsumerGroupState> {
 #[test]
 fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let snapshot = |cluster: &Cluster| {
         let snapshot = cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config).remove(0);
@@ -509,7 +509,7 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     };
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));
     cluster.set_disk_slow(true);
-    cluster.send(1, Request::ConsumerGroupHeartbeat(Consumer::new("b").request()));
+    cluster.send(1, Request::ConsumerGroupHeartbeat(TestConsumer::new("b").request()));
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1), "it is decided, and committed nowhere");
     cluster.set_disk_slow(false);
     cluster.run_until_idle();
@@ -519,7 +519,7 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
 #[test]
 fn offsets_are_for_members_with_their_epochs() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let mut commit = |version: i16, member: &str, epoch: i32| commit(&mut cluster, version, member, epoch, 0);
     assert_eq!(commit(9, "a", 1), ErrorCode::None);
@@ -547,7 +547,7 @@ fn offsets_are_for_members_with_their_epochs() {
 #[test]
 fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let mut list = |types: &[&str], states: &[&str]| {
         let list = m::ListGroupsRequest::default()
@@ -586,10 +586,10 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
 #[test]
 fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
     let mut cluster = Cluster::new();
-    let mut a = Consumer::new("a");
+    let mut a = TestConsumer::new("a");
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     let interval_ms =
-        |cluster: &mut Cluster, a: &Consumer| cluster.consumer_heartbeat(a.request()).heartbeat_interval_ms;
+        |cluster: &mut Cluster, a: &TestConsumer| cluster.consumer_heartbeat(a.request()).heartbeat_interval_ms;
     assert_eq!(interval_ms(&mut cluster, &a), 500, "the brokers'");
     let configs = [("consumer.heartbeat.interval.ms", "300"), ("consumer.session.timeout.ms", "2000")];
     let configs = configs.map(|(name, value)| {
@@ -621,10 +621,10 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
 #[test]
 fn a_full_group_rejects_new_members() {
     let mut cluster = Cluster::with_config(|config| config.group_consumer_max_size = 1);
-    let (mut a, mut b) = (Consumer::new("a"), Consumer::new("b"));
+    let (mut a, mut b) = (TestConsumer::new("a"), TestConsumer::new("b"));
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(b.heartbeat(&mut cluster), ErrorCode::GroupMaxSizeReached);
     a.epoch = 0;
     a.owned.clear();
-    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None, "who is in may join again");
+    assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None, "a member may join again");
 }

@@ -2,9 +2,9 @@
 //! topics grow, and the coordinator dies. After every step no partition has two members with valid epochs, and the log
 //! matches the coordinator's state.
 
-use super::consumers::{Consumer, OwnedPartitions};
+use super::consumers::{OwnedPartitions, TestConsumer};
 use super::{Cluster, GROUP, TOPIC, text};
-use crate::config::MigrationPolicy;
+use crate::config::GroupMigrationPolicy;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::prng::Prng;
 use kafka_protocol::messages as m;
@@ -19,11 +19,11 @@ fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
 }
 
 /// Checks the coordinator's state against the partitions of clients with valid epochs.
-fn check_invariants(cluster: &Cluster, consumers: &[Consumer], eager: &EagerConsumer) {
+fn check_invariants(cluster: &Cluster, consumers: &[TestConsumer], eager: &EagerConsumer) {
     let Some(image) = image(cluster) else { return };
     let mut held: BTreeMap<(TopicId, i32), &str> = BTreeMap::new();
     for (id, _) in image.members() {
-        let current = image.current(id);
+        let current = image.current_assignment(id);
         for (topic, numbers) in current.assigned.iter().chain(&current.pending_revocation) {
             for number in numbers {
                 assert_eq!(held.insert((*topic, *number), id), None, "two members have {number}");
@@ -37,7 +37,7 @@ fn check_invariants(cluster: &Cluster, consumers: &[Consumer], eager: &EagerCons
         used.extend(eager.owned.iter().map(|number| ((topic, *number), &*eager.id)));
     }
     // A member's epoch is valid if its next heartbeat would be accepted.
-    let is_valid = |consumer: &&Consumer| consumer.epoch > 0 && image.member_epoch(&consumer.id) == consumer.epoch;
+    let is_valid = |consumer: &&TestConsumer| consumer.epoch > 0 && image.member_epoch(&consumer.id) == consumer.epoch;
     for consumer in consumers.iter().filter(is_valid) {
         for (topic, numbers) in &consumer.owned {
             for number in numbers {
@@ -89,27 +89,27 @@ impl EagerConsumer {
     }
 }
 
-struct RandomRun {
+struct RandomGroupHistory {
     rng: Prng,
     cluster: Cluster,
-    consumers: Vec<Consumer>,
+    consumers: Vec<TestConsumer>,
     eager: EagerConsumer,
     partitions: i32,
     last_id: u32,
 }
 
-impl RandomRun {
+impl RandomGroupHistory {
     fn random_index(&mut self) -> usize {
-        usize::try_from(self.rng.below(u64::try_from(self.consumers.len()).expect("few"))).expect("few")
+        usize::try_from(self.rng.next_below(u64::try_from(self.consumers.len()).expect("few"))).expect("few")
     }
 
     fn add_consumer(&mut self) {
         self.last_id += 1;
-        let mut consumer = Consumer::new(&format!("m{}", self.last_id));
-        if self.rng.below(3) == 0 {
-            consumer.instance = Some(format!("i{}", self.rng.below(2)));
+        let mut consumer = TestConsumer::new(&format!("m{}", self.last_id));
+        if self.rng.next_below(3) == 0 {
+            consumer.instance = Some(format!("i{}", self.rng.next_below(2)));
         }
-        if self.rng.below(3) == 0 {
+        if self.rng.next_below(3) == 0 {
             consumer.topics.clear();
             consumer.regex = Some("o.*".to_owned());
         }
@@ -124,7 +124,7 @@ impl RandomRun {
             return;
         }
         // Some members still process records of partitions to revoke, and continue to report these.
-        let is_slow = self.rng.below(3) == 0;
+        let is_slow = self.rng.next_below(3) == 0;
         let consumer = &mut self.consumers[index];
         let before = consumer.owned.clone();
         match consumer.on_response(&response) {
@@ -145,26 +145,26 @@ impl RandomRun {
         }
     }
 
-    fn step(mut self) -> RandomRun {
+    fn step(mut self) -> RandomGroupHistory {
         if self.consumers.is_empty() {
             self.add_consumer();
         }
         let index = self.random_index();
         // Without members of the consumer protocol it would be a classic group.
-        let is_mixed = image(&self.cluster).is_some_and(|image| image.size() > 0);
-        match self.rng.below(24) {
+        let is_mixed = image(&self.cluster).is_some_and(|image| image.member_count() > 0);
+        match self.rng.next_below(24) {
             0..=10 => self.heartbeat(index, true),
             11 => self.heartbeat(index, false),
             12 | 13 if self.consumers.len() < 5 => self.add_consumer(),
             14 => {
                 let mut consumer = self.consumers.remove(index);
-                let is_static = consumer.instance.is_some() && self.rng.below(2) == 0;
+                let is_static = consumer.instance.is_some() && self.rng.next_below(2) == 0;
                 consumer.leave(&mut self.cluster, if is_static { -2 } else { -1 });
             }
             15 => {
                 self.consumers.remove(index);
             }
-            16 => self.cluster.advance(1_000 + 1_000 * self.rng.below(4)),
+            16 => self.cluster.advance(1_000 + 1_000 * self.rng.next_below(4)),
             17 if self.partitions < 8 => {
                 self.partitions += 1;
                 let grow = m::create_partitions_request::CreatePartitionsTopic::default()
@@ -188,23 +188,24 @@ impl RandomRun {
 fn no_partition_has_two_members_and_replay_equals_live() {
     for seed in 0..24 {
         let rng = Prng::new(seed);
-        let cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = MigrationPolicy::Upgrade);
+        let cluster =
+            Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade);
         let (consumers, eager) = (Vec::new(), EagerConsumer::default());
-        let mut run = RandomRun { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
+        let mut run = RandomGroupHistory { rng, cluster, consumers, eager, partitions: 2, last_id: 0 };
         for _ in 0..120 {
             run = run.step();
         }
         // In the end nothing changes any more, and every partition has an owner.
         run.cluster.advance(11_000);
         run.eager = EagerConsumer::default();
-        run.consumers = vec![Consumer::new("last-1"), Consumer::new("last-2")];
+        run.consumers = vec![TestConsumer::new("last-1"), TestConsumer::new("last-2")];
         for _ in 0..30 {
             for index in 0..2 {
                 run.heartbeat(index, true);
                 check_invariants(&run.cluster, &run.consumers, &run.eager);
             }
         }
-        let all: BTreeSet<i32> = run.consumers.iter().flat_map(Consumer::partitions).collect();
+        let all: BTreeSet<i32> = run.consumers.iter().flat_map(TestConsumer::partitions).collect();
         assert_eq!(all, (0..run.partitions).collect(), "seed {seed}");
     }
 }

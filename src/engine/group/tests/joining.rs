@@ -110,7 +110,7 @@ fn a_new_group_waits_for_more_members_and_longer_while_they_come() {
     cluster.advance(400);
     let second = cluster.join(3, "", |_| {});
     cluster.advance(400);
-    assert!(cluster.responses.is_empty(), "the delay began anew");
+    assert!(cluster.responses.is_empty(), "the delay restarted");
     cluster.advance(300);
     let (first, second) = (cluster.join_response(first), cluster.join_response(second));
     assert_eq!((first.generation_id, second.generation_id, first.members.len()), (1, 1, 2));
@@ -242,7 +242,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
         if version >= 9 {
             assert!(new.skip_assignment && new.leader == new.member_id && new.members.len() == 1);
         } else {
-            assert!(new.leader == old.member_id && new.members.is_empty(), "or it would assign anew");
+            assert!(new.leader == old.member_id && new.members.is_empty(), "or it would assign again");
         }
         let syncs = cluster.sync(3, &new.member_id, 1, &[]);
         assert_eq!(cluster.sync_response(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
@@ -254,7 +254,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
         let fenced = call!(cluster, Heartbeat, 4, beat);
         assert_eq!(fenced.error_code, ErrorCode::FencedInstanceId.code());
         let cluster = cluster.assert_replay_equals_live();
-        assert_eq!(cluster.shards().flat_map(|shard| shard.groups()).count(), 1);
+        assert_eq!(cluster.shards().flat_map(|shard| shard.classic_groups()).count(), 1);
     }
 }
 

@@ -1,12 +1,14 @@
 //! Tests groups that change their protocol while members work, and classic members in a consumer group.
 
-use super::consumers::{Consumer, settle};
+use super::consumers::{TestConsumer, settle};
 use super::{Cluster, TOPIC, text};
-use crate::config::MigrationPolicy;
+use crate::config::GroupMigrationPolicy;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
-use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
+use kafkarium_protocol::consumer_protocol::{
+    ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
+};
 use kafkarium_protocol::error::ErrorCode;
 
 /// An assignment of the topic's partitions.
@@ -34,7 +36,7 @@ fn create_classic_group(cluster: &mut Cluster) -> (String, i32) {
 fn rejoin(cluster: &mut Cluster, member: &str) -> (i32, Vec<i32>) {
     let token = cluster.join(5, member, |_| {});
     let joined = cluster.join_response(token);
-    assert_eq!((joined.error_code, joined.members.len()), (0, 0), "nobody assigns but the coordinator");
+    assert_eq!((joined.error_code, joined.members.len()), (0, 0), "only the coordinator assigns");
     assert_eq!(joined.protocol_name.as_deref(), Some("range"));
     let token = cluster.sync(3, member, joined.generation_id, &[]);
     let (error, assignment) = cluster.sync_response(token);
@@ -52,7 +54,7 @@ fn leave(cluster: &mut Cluster, member: &str) -> ErrorCode {
 fn a_classic_group_is_upgraded_and_downgraded_while_it_works() {
     let mut cluster = Cluster::new();
     let (old, generation) = create_classic_group(&mut cluster);
-    let mut new = Consumer::new("new");
+    let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((new.epoch, new.partitions()), (generation + 1, vec![]));
     let response = cluster.consumer_describe();
@@ -87,7 +89,7 @@ fn what_a_cooperative_member_owns_is_not_free_when_its_group_is_upgraded_amid_a_
     let mut cluster = Cluster::new();
     let (old, _) = create_classic_group(&mut cluster);
     let second = cluster.join(3, "", |_| {});
-    let owned = Subscription {
+    let owned = ConsumerSubscription {
         topics: vec![TOPIC.to_owned()],
         owned: [0, 1].map(|number| (TOPIC.to_owned(), number)).to_vec(),
         generation: 1,
@@ -96,7 +98,7 @@ fn what_a_cooperative_member_owns_is_not_free_when_its_group_is_upgraded_amid_a_
     assert_eq!(cluster.join_response(token).error_code, 0);
     let second = cluster.join_response(second).member_id.to_string();
     assert_eq!(leave(&mut cluster, &second), ErrorCode::None);
-    let mut new = Consumer::new("new");
+    let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(new.partitions(), Vec::<i32>::new(), "all of it is read still");
     assert_eq!(rejoin(&mut cluster, &old).1.len(), 1);
@@ -115,26 +117,28 @@ fn a_group_with_a_custom_assignor_is_not_upgraded() {
     let custom: &'static [u8] = Vec::leak([&plain[..plain.len() - 4], &[0, 0, 0, 1, 7]].concat());
     let token = cluster.sync(3, &joined.member_id, joined.generation_id, &[(&joined.member_id, custom)]);
     assert_eq!(cluster.sync_response(token).0, ErrorCode::None);
-    assert_eq!(Consumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
+    assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
     assert_eq!(cluster.heartbeat(&joined.member_id, joined.generation_id), ErrorCode::None);
 }
 
 #[test]
 fn the_migration_policy_limits_upgrades_and_downgrades() {
-    for policy in [MigrationPolicy::Disabled, MigrationPolicy::Downgrade] {
+    for policy in [GroupMigrationPolicy::Disabled, GroupMigrationPolicy::Downgrade] {
         let mut cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = policy);
         let (old, generation) = create_classic_group(&mut cluster);
-        assert_eq!(Consumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
+        assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::GroupIdNotFound);
         assert_eq!(cluster.heartbeat(&old, generation), ErrorCode::None);
     }
-    let mut cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = MigrationPolicy::Disabled);
-    assert_eq!(Consumer::new("new").heartbeat(&mut cluster), ErrorCode::None);
+    let mut cluster =
+        Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Disabled);
+    assert_eq!(TestConsumer::new("new").heartbeat(&mut cluster), ErrorCode::None);
     // The policy only limits changes of a group's protocol (`GroupMetadataManager.classicGroupJoinToConsumerGroup`).
     let token = cluster.join(3, "", |_| {});
     assert_eq!(cluster.join_response(token).error_code, ErrorCode::None.code());
-    let mut cluster = Cluster::with_config(|config| config.group_consumer_migration_policy = MigrationPolicy::Upgrade);
+    let mut cluster =
+        Cluster::with_config(|config| config.group_consumer_migration_policy = GroupMigrationPolicy::Upgrade);
     let (old, generation) = create_classic_group(&mut cluster);
-    let mut new = Consumer::new("new");
+    let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(new.leave(&mut cluster, -1), ErrorCode::None);
     assert_eq!(cluster.consumer_describe().error_code, 0, "it stays a consumer group");
@@ -147,7 +151,7 @@ fn an_empty_group_of_either_type_is_replaced_and_keeps_its_offsets() {
     let mut cluster = Cluster::new();
     let (old, _) = create_classic_group(&mut cluster);
     assert_eq!(leave(&mut cluster, &old), ErrorCode::None);
-    let mut new = Consumer::new("new");
+    let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!((new.epoch, new.partitions()), (1, vec![0, 1]));
     let mut cluster = cluster.assert_replay_equals_live();
@@ -161,7 +165,7 @@ fn an_empty_group_of_either_type_is_replaced_and_keeps_its_offsets() {
 #[test]
 fn classic_members_of_a_consumer_group_are_checked_as_members() {
     let mut cluster = Cluster::new();
-    let mut new = Consumer::new("new");
+    let mut new = TestConsumer::new("new");
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     // It gets a member id first.
     let token = cluster.join(5, "", |_| {});
@@ -179,7 +183,7 @@ fn classic_members_of_a_consumer_group_are_checked_as_members() {
     let token = cluster.join(5, "x", |join| join.protocol_type = text("connect"));
     assert_eq!(cluster.join_response(token).error_code, ErrorCode::InconsistentGroupProtocol.code());
     // It should have rejoined, and did not.
-    let mut third = Consumer::new("third");
+    let mut third = TestConsumer::new("third");
     assert_eq!(third.heartbeat(&mut cluster), ErrorCode::None);
     assert_eq!(cluster.heartbeat(&id, generation), ErrorCode::RebalanceInProgress);
     for _ in 0..6 {
@@ -196,7 +200,7 @@ fn classic_members_of_a_consumer_group_are_checked_as_members() {
 #[test]
 fn a_static_member_that_rejoins_with_the_classic_protocol_downgrades_the_group() {
     let mut cluster = Cluster::new();
-    let mut new = Consumer { instance: Some("desk".to_owned()), ..Consumer::new("new") };
+    let mut new = TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new("new") };
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
     let token = cluster.join(5, "", |join| join.group_instance_id = Some(text("desk")));
     let joined = cluster.join_response(token);

@@ -51,7 +51,7 @@ impl Cluster {
         change(&mut cluster.config);
         cluster.recover();
         let token = cluster.send_create_topic();
-        cluster.responses.remove(&token).expect("an answer at once");
+        cluster.responses.remove(&token).expect("a response at once");
         cluster.find_coordinator();
         cluster
     }
@@ -111,7 +111,7 @@ impl Cluster {
 
     pub fn request(&mut self, version: i16, request: Request) -> Response {
         let token = self.send(version, request);
-        self.responses.remove(&token).expect("an answer at once")
+        self.responses.remove(&token).expect("a response at once")
     }
 
     fn shards(&self) -> impl Iterator<Item = &GroupShard> {
@@ -121,7 +121,7 @@ impl Cluster {
     /// A replay of the log results in exactly the coordinator's state.
     fn assert_replay_equals_live(self) -> Cluster {
         let before: Vec<_> = self.shards().map(|shard| (shard.id(), shard.committed().clone())).collect();
-        assert!(self.shards().all(|shard| shard.committed() == shard.appended()), "nothing is under way");
+        assert!(self.shards().all(|shard| shard.committed() == shard.appended()), "nothing is in flight");
         let after = self.restart();
         let found: Vec<_> = after.shards().map(|shard| (shard.id(), shard.committed().clone())).collect();
         assert_eq!(before, found);
@@ -243,7 +243,7 @@ fn clients_can_only_delete_the_internal_topic() {
     let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
     let grown = call!(cluster, CreatePartitions, 3, grow);
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
-    let batch = kafkarium_protocol::records::BatchBuilder::new().value(1, b"mine").build().expect("a batch");
+    let batch = kafkarium_protocol::records::BatchBuilder::new().with_value(1, b"mine").build().expect("a batch");
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
     let data = m::produce_request::TopicProduceData::default()
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))

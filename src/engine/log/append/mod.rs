@@ -9,7 +9,7 @@
 use crate::config::{TimestampType, TopicConfig};
 use crate::io::{Ctx, StorageOp};
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, ProducerStateError, UnresolvedMarker};
+use crate::log::producer_state::{EndTxnMarker, ProducerStateError, UnresolvedTxnMarker};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -33,7 +33,7 @@ pub struct LogAppendInfo {
 
 /// An invalid record (KIP-467).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecordError {
+pub struct InvalidRecordError {
     /// Its index in the batch, from 0.
     pub batch_index: i32,
     /// The reason.
@@ -46,10 +46,10 @@ pub struct RecordError {
 pub struct AppendError {
     /// The error code for the client.
     pub code: ErrorCode,
-    /// The reason, for people.
+    /// The error message.
     pub message: String,
     /// The invalid records, if they are known.
-    pub record_errors: Vec<RecordError>,
+    pub record_errors: Vec<InvalidRecordError>,
 }
 
 impl AppendError {
@@ -87,21 +87,21 @@ impl PartitionLog {
             "an append in epoch {leader_epoch} after {:?}",
             self.last_epoch()
         );
-        self.check_count(&batches, from_client)?;
+        self.check_batch_count(&batches, from_client)?;
         for batch in &mut batches {
             if from_client {
                 validation::check_base_offset(&batch.header)?;
             }
-            self.check_size(batch, config)?;
-            require_valid_crc(batch.check_crc())?;
+            self.check_batch_size(batch, config)?;
+            require_valid_crc(batch.check_and_cache_crc())?;
             validation::check_layout(&batch.header)?;
             if from_client {
-                validation::validate(batch, cx.wall, config)?;
+                validation::validate_batch(batch, cx.wall, config)?;
                 // Renumbered records were compressed again, so their size has changed.
-                self.check_size(batch, config)?;
+                self.check_batch_size(batch, config)?;
             }
         }
-        let stamps_time = config.message_timestamp_type == TimestampType::LogAppendTime;
+        let uses_append_time = config.message_timestamp_type == TimestampType::LogAppendTime;
         let trusts_client =
             cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_first_in_epoch(&batches[0].header);
         if from_client
@@ -111,7 +111,7 @@ impl PartitionLog {
             return Ok(LogAppendInfo {
                 first_offset: original.first_offset(),
                 last_offset: original.last_offset,
-                log_append_time_ms: stamps_time.then_some(original.timestamp),
+                log_append_time_ms: uses_append_time.then_some(original.timestamp),
                 is_duplicate: true,
             });
         }
@@ -122,7 +122,7 @@ impl PartitionLog {
         self.configure(config);
         let first_offset = self.end_offset;
         for batch in batches {
-            let batch = if stamps_time { batch.with_log_append_time(cx.wall.0) } else { batch };
+            let batch = if uses_append_time { batch.with_log_append_time(cx.wall.0) } else { batch };
             let batch = batch.with_offset_and_epoch(self.end_offset, leader_epoch);
             let header = batch.header;
             self.write_batch(cx, batch);
@@ -138,7 +138,7 @@ impl PartitionLog {
             });
         }
         self.track_pending_write(cx);
-        let log_append_time_ms = stamps_time.then_some(cx.wall.0);
+        let log_append_time_ms = uses_append_time.then_some(cx.wall.0);
         Ok(LogAppendInfo { first_offset, last_offset: self.end_offset - 1, log_append_time_ms, is_duplicate: false })
     }
 
@@ -190,7 +190,7 @@ impl PartitionLog {
         last.is_none_or(|offset| self.epochs.epoch_at(offset) != self.last_epoch())
     }
 
-    fn check_count(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
+    fn check_batch_count(&self, batches: &[Batch], from_client: bool) -> Result<(), AppendError> {
         match batches.len() {
             0 => Err(AppendError::new(ErrorCode::InvalidRecord, "there is no record batch")),
             1 => Ok(()),
@@ -201,7 +201,7 @@ impl PartitionLog {
         }
     }
 
-    fn check_size(&self, batch: &Batch, config: &TopicConfig) -> Result<(), AppendError> {
+    fn check_batch_size(&self, batch: &Batch, config: &TopicConfig) -> Result<(), AppendError> {
         let limit = usize::try_from(config.max_message_bytes).unwrap_or(usize::MAX);
         if batch.size() <= limit || self.partition == PartitionId::METADATA {
             return Ok(());
@@ -217,7 +217,7 @@ impl PartitionLog {
                     .ok_or_else(|| AppendError::new(ErrorCode::InvalidRecord, "the control record is no marker"))?;
                 self.producers.check_marker(&batch.header, marker)?;
             }
-            self.producers.check(&batch.header, from_client)?;
+            self.producers.check_batch(&batch.header, from_client)?;
             // After the check of the producer's epoch, because a lower one is fenced.
             if batch.header.producer_epoch < 0 {
                 return Err(AppendError::new(
@@ -249,13 +249,13 @@ impl PartitionLog {
     }
 
     /// Updates the log's state for a batch at its end. A marker's content has to be resolved later.
-    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<UnresolvedMarker> {
+    pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<UnresolvedTxnMarker> {
         self.segments.append(header, wall_ms);
         self.time_index.append(header);
         self.bytes_since_checkpoint += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
         self.last_batch = Some(BatchFingerprint::from_header(header));
         self.end_offset = header.next_offset();
-        self.producers.apply(header)
+        self.producers.apply_header(header)
     }
 }
 

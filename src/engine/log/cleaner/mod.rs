@@ -1,18 +1,18 @@
 //! Compaction of one log: the last record of each key stays (Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; tombstones and markers by
 //! KIP-534).
 //!
-//! A pass has two phases. First it notes the last offset of each key in the dirty part. Then it goes through the log from its start, and rewrites
+//! A pass has two phases. First it records the last offset of each key in the dirty part. Then it goes through the log from its start, and rewrites
 //! batches that lose records. It works in slices of bounded size, each complete and in order. A pass that ends early, for example in a crash, leaves
 //! a correct log that is only less compact.
 //!
 //! Invariants: offsets do not change. Nothing at or above the last stable offset or in the active segment is changed. A producer's last batch stays,
-//! empty if necessary, and so does the last batch below the bound, so a log never ends in a gap. The keys themselves are noted, not their hashes, so
+//! empty if necessary, and so does the last batch below the bound, so a log never ends in a gap. The keys themselves are stored, not their hashes, so
 //! no collision can lose a record.
 //!
 //! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch (`protocol/records/filter.rs`).
 
 use crate::config::TopicConfig;
-use crate::io::{Ctx, ReadError, StorageOp};
+use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::partition_log::PartitionLog;
 use crate::log::producer_state::EndTxnMarker;
 use crate::log::transactions::AbortedTransaction;
@@ -22,7 +22,7 @@ use crate::time::WallTime;
 use bytes::{Buf, Bytes};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
-use kafkarium_protocol::records::{self, FilterResult};
+use kafkarium_protocol::records::{self, BatchFilterResult};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.
@@ -34,9 +34,9 @@ const DEDUPE_BUFFER_BYTES: usize = 32 * 1024 * 1024;
 const KEY_OVERHEAD: usize = 48;
 const MILLION: u64 = 1_000_000;
 
-/// The priority of a log for compaction (`LogToClean`).
+/// The priority of a log for compaction (`CleaningPriority`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct LogToClean {
+pub struct CleaningPriority {
     /// `max.compaction.lag.ms` has passed.
     pub is_due: bool,
     /// The dirty part of the log, in millionths.
@@ -127,16 +127,21 @@ impl PartitionLog {
     }
 
     /// The priority of the log for compaction; `None` if there is nothing to do, or too little.
-    pub fn cleaning_priority(&self, wall: WallTime, high_watermark: i64, config: &TopicConfig) -> Option<LogToClean> {
+    pub fn cleaning_priority(
+        &self,
+        wall: WallTime,
+        high_watermark: i64,
+        config: &TopicConfig,
+    ) -> Option<CleaningPriority> {
         let end = self.cleanable_end(wall, self.last_stable_offset(high_watermark), config);
         let first_dirty = self.clean_end();
         if !config.cleanup_compact || end <= first_dirty {
             return None;
         }
-        let (mut clean, mut dirty, mut oldest) = (0, 0, None);
+        let (mut clean_slice, mut dirty, mut oldest) = (0, 0, None);
         for segment in self.segments.list().iter().filter(|segment| segment.base_offset < end) {
             if self.segments.end_offset_of(segment) <= first_dirty {
-                clean += segment.size_bytes;
+                clean_slice += segment.size_bytes;
             } else {
                 dirty += segment.size_bytes;
                 oldest = oldest.or(segment.first_record_time_ms());
@@ -147,24 +152,24 @@ impl PartitionLog {
         }
         let lag_ms = i64::try_from(config.max_compaction_lag_ms).unwrap_or(i64::MAX);
         let is_due = oldest.is_some_and(|oldest| wall.0.saturating_sub(oldest) > lag_ms);
-        let ratio = u128::from(dirty) * u128::from(MILLION) / u128::from(clean + dirty);
+        let ratio = u128::from(dirty) * u128::from(MILLION) / u128::from(clean_slice + dirty);
         let ratio_millionths = u64::try_from(ratio).expect("at most a million");
         let is_enough = is_due || ratio_millionths > config.min_cleanable_dirty_millionths;
-        is_enough.then_some(LogToClean { is_due, ratio_millionths })
+        is_enough.then_some(CleaningPriority { is_due, ratio_millionths })
     }
 
     /// When the result of [`PartitionLog::cleaning_priority`] may change without a write, in milliseconds of wall time.
     pub fn next_cleaning_check_ms(&self, wall: WallTime, config: &TopicConfig) -> Option<i64> {
         let (_, closed) = self.segments.list().split_last().expect("a log has a segment");
-        let (least, most) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
+        let (min_lag_ms, max_lag_ms) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
         let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.clean_end());
-        let moments = dirty.flat_map(|segment| {
-            let old_enough = segment.retention_timestamp().filter(|_| least > 0).map(|at| after(at, least));
-            let overdue = segment.first_record_time_ms().map(|at| after(at, most).saturating_add(1));
+        let deadlines = dirty.flat_map(|segment| {
+            let old_enough = segment.retention_timestamp().filter(|_| min_lag_ms > 0).map(|at| after(at, min_lag_ms));
+            let overdue = segment.first_record_time_ms().map(|at| after(at, max_lag_ms).saturating_add(1));
             old_enough.into_iter().chain(overdue)
         });
-        moments.filter(|at| *at > wall.0 && *at < i64::MAX).min()
+        deadlines.filter(|at| *at > wall.0 && *at < i64::MAX).min()
     }
 
     /// Starts a pass over the part of the log that can be compacted now.
@@ -198,12 +203,12 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn clean(
+    pub fn clean_slice(
         &mut self,
         cx: &mut Ctx<'_>,
         cleaning: &mut CleaningPass,
         config: &TopicConfig,
-    ) -> Result<CleaningProgress, ReadError> {
+    ) -> Result<CleaningProgress, LogReadError> {
         if (cleaning.log, cleaning.truncations) != (self.id, self.truncations) {
             return Ok(CleaningProgress::Aborted);
         }
@@ -231,11 +236,17 @@ impl PartitionLog {
         if batches.is_empty() {
             return Ok(CleaningProgress::Done(self.end_cleaning(cx, cleaning)));
         }
-        self.rewrite(cx, cleaning, config, &batches);
+        self.rewrite_batches(cx, cleaning, config, &batches);
         Ok(CleaningProgress::InProgress)
     }
 
-    fn rewrite(&mut self, cx: &mut Ctx<'_>, cleaning: &mut CleaningPass, config: &TopicConfig, batches: &[Batch]) {
+    fn rewrite_batches(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        cleaning: &mut CleaningPass,
+        config: &TopicConfig,
+        batches: &[Batch],
+    ) {
         let mut left: Vec<Batch> = Vec::with_capacity(batches.len());
         // The changed range: indexes in the original batches, and in the remaining ones.
         let mut changed: Option<((usize, usize), (usize, usize))> = None;
@@ -299,9 +310,9 @@ impl PartitionLog {
         let is_listed_as_aborted =
             || cleaning.aborted.iter().any(|aborted| aborted.last_offset == header.last_offset());
         let filtered = if is_marker && can_discard && is_past && horizon.is_some() && !is_listed_as_aborted() {
-            Ok(FilterResult::Empty)
+            Ok(BatchFilterResult::Empty)
         } else if is_marker && can_discard && horizon.is_none() && header.record_count > 0 {
-            records::filter(batch, Some(new_horizon), |_| true)
+            records::filter_batch(batch, Some(new_horizon), |_| true)
         } else if header.is_control() {
             return if header.record_count > 0 {
                 BatchRetention::Retain
@@ -309,11 +320,11 @@ impl PartitionLog {
                 self.empty_batch_retention(cleaning, batch)
             };
         } else if can_discard {
-            Ok(FilterResult::Empty)
+            Ok(BatchFilterResult::Empty)
         } else {
             let has_tombstones = |batch: &Batch| {
                 let mut found = false;
-                let kept = records::filter(batch, None, |record| {
+                let kept = records::filter_batch(batch, None, |record| {
                     let stays = cleaning.should_retain_record(record, is_past);
                     found |= stays && record.value.is_none();
                     stays
@@ -321,16 +332,16 @@ impl PartitionLog {
                 kept.map(|kept| (kept, found))
             };
             match has_tombstones(batch) {
-                Ok((_, true)) if horizon.is_none() => {
-                    records::filter(batch, Some(new_horizon), |record| cleaning.should_retain_record(record, is_past))
-                }
+                Ok((_, true)) if horizon.is_none() => records::filter_batch(batch, Some(new_horizon), |record| {
+                    cleaning.should_retain_record(record, is_past)
+                }),
                 other => other.map(|(kept, _)| kept),
             }
         };
         match filtered {
-            Ok(FilterResult::Partial(other)) => BatchRetention::Replace(other),
-            Ok(FilterResult::Empty) => self.empty_batch_retention(cleaning, batch),
-            Ok(FilterResult::Unchanged) | Err(_) => BatchRetention::Retain,
+            Ok(BatchFilterResult::Partial(other)) => BatchRetention::Replace(other),
+            Ok(BatchFilterResult::Empty) => self.empty_batch_retention(cleaning, batch),
+            Ok(BatchFilterResult::Unchanged) | Err(_) => BatchRetention::Retain,
         }
     }
 
@@ -382,7 +393,8 @@ impl PartitionLog {
     /// The log was truncated: ends a current pass, and lowers the end offset of the last one.
     pub(super) fn on_truncated(&mut self, cx: &mut Ctx<'_>) {
         self.truncations += 1;
-        self.changed_from = Some(self.changed_from.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
+        self.first_changed_offset =
+            Some(self.first_changed_offset.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
         if self.clean_end > self.end_offset {
             self.clean_end = self.end_offset;
             self.write_clean_end(cx);
@@ -398,7 +410,7 @@ impl CleaningPass {
             last.insert(header.producer_id, header.base_offset);
         }
         if !header.is_control() && !self.is_aborted(header) {
-            for record in records::iterate(batch).into_iter().flatten().map_while(Result::ok) {
+            for record in records::iter_records(batch).into_iter().flatten().map_while(Result::ok) {
                 let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
                 let key = self.map_key(&key);
                 match self.offset_map.get_mut(key) {
@@ -458,10 +470,10 @@ impl CleaningPass {
 
     fn is_aborted(&self, header: &BatchHeader) -> bool {
         let first = self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
-        let is_of = |aborted: &AbortedTransaction| {
+        let contains_batch = |aborted: &AbortedTransaction| {
             aborted.producer_id == header.producer_id && aborted.first_offset <= header.base_offset
         };
-        header.is_transactional() && !header.is_control() && self.aborted[first..].iter().any(is_of)
+        header.is_transactional() && !header.is_control() && self.aborted[first..].iter().any(contains_batch)
     }
 }
 

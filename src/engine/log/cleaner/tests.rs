@@ -29,21 +29,21 @@ fn keyed_batch(records: &[(&str, Option<&str>)]) -> BatchBuilder {
     builder
 }
 
-fn put(one: &mut TestLog, records: &[(&str, Option<&str>)]) {
-    one.append(1, keyed_batch(records).build().expect("a batch")).expect("appended");
+fn put(fixture: &mut TestLog, records: &[(&str, Option<&str>)]) {
+    fixture.append(1, keyed_batch(records).build().expect("a batch")).expect("appended");
 }
 
 /// Runs a pass to its end, if there is anything to do; every offset is committed.
-fn clean(one: &mut TestLog) -> Option<CleanerStats> {
-    clean_up_to(one, one.log.end_offset())
+fn clean(fixture: &mut TestLog) -> Option<CleanerStats> {
+    clean_up_to(fixture, fixture.log.end_offset())
 }
 
-fn clean_up_to(one: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
-    let (log, config) = (&mut one.log, &one.config);
-    log.cleaning_priority(one.harness.wall, high_watermark, config)?;
-    let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
+fn clean_up_to(fixture: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
+    let (log, config) = (&mut fixture.log, &fixture.config);
+    log.cleaning_priority(fixture.harness.wall, high_watermark, config)?;
+    let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
-        match one.harness.step(|cx| log.clean(cx, &mut cleaning, config)).expect("readable") {
+        match fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, config)).expect("readable") {
             CleaningProgress::InProgress => {}
             CleaningProgress::Done(done) => return Some(done),
             CleaningProgress::Aborted => return None,
@@ -51,267 +51,275 @@ fn clean_up_to(one: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
     }
 }
 
-fn batches(one: &TestLog) -> Vec<Batch> {
-    use crate::io::LogRead;
-    one.harness.store.read(LOG, one.log.start_offset(), usize::MAX).expect("readable")
+fn batches(fixture: &TestLog) -> Vec<Batch> {
+    use crate::io::LogReader;
+    fixture.harness.store.read(LOG, fixture.log.start_offset(), usize::MAX).expect("readable")
 }
 
-fn remaining_records(one: &TestLog) -> Vec<Record> {
-    batches(one).iter().flat_map(|batch| records::decode(batch).expect("records")).collect()
+fn remaining_records(fixture: &TestLog) -> Vec<Record> {
+    batches(fixture).iter().flat_map(|batch| records::decode(batch).expect("records")).collect()
 }
 
-fn formatted_records(one: &TestLog) -> Vec<(i64, String)> {
+fn formatted_records(fixture: &TestLog) -> Vec<(i64, String)> {
     let text = |bytes: &Option<Bytes>| match bytes {
         Some(bytes) => String::from_utf8_lossy(bytes).into_owned(),
         None => "-".to_owned(),
     };
-    remaining_records(one)
+    remaining_records(fixture)
         .iter()
         .map(|record| (record.offset, format!("{}={}", text(&record.key), text(&record.value))))
         .collect()
 }
 
-fn assert_records(one: &TestLog, expected: &[(i64, &str)]) {
+fn assert_records(fixture: &TestLog, expected: &[(i64, &str)]) {
     let expected: Vec<(i64, String)> = expected.iter().map(|(offset, text)| (*offset, (*text).to_owned())).collect();
-    assert_eq!(formatted_records(one), expected);
+    assert_eq!(formatted_records(fixture), expected);
 }
 
 #[test]
 fn the_last_record_of_a_key_keeps_its_offset() {
-    let mut one = TestLog::with_config(compacted_config());
-    put(&mut one, &[("a", Some("1")), ("b", Some("1"))]);
-    put(&mut one, &[("a", Some("2"))]);
-    put(&mut one, &[("c", Some("1")), ("a", Some("3"))]);
-    put(&mut one, &[("b", Some("2"))]);
-    let cleaned = clean(&mut one).expect("dirty");
+    let mut fixture = TestLog::with_config(compacted_config());
+    put(&mut fixture, &[("a", Some("1")), ("b", Some("1"))]);
+    put(&mut fixture, &[("a", Some("2"))]);
+    put(&mut fixture, &[("c", Some("1")), ("a", Some("3"))]);
+    put(&mut fixture, &[("b", Some("2"))]);
+    let cleaned = clean(&mut fixture).expect("dirty");
     assert_eq!((cleaned.records_before, cleaned.records_after), (5, 3));
-    assert_records(&one, &[(1, "b=1"), (3, "c=1"), (4, "a=3"), (5, "b=2")]);
-    assert_eq!((one.log.clean_end(), one.log.end_offset()), (5, 6), "the active segment is not looked at");
-    assert_eq!(clean(&mut one), None);
+    assert_records(&fixture, &[(1, "b=1"), (3, "c=1"), (4, "a=3"), (5, "b=2")]);
+    assert_eq!((fixture.log.clean_end(), fixture.log.end_offset()), (5, 6), "the active segment is not compacted");
+    assert_eq!(clean(&mut fixture), None);
     // A batch without remaining records is removed; a read returns the next one.
-    use crate::io::LogRead;
-    let read = one.harness.store.read(LOG, 2, 1).expect("readable");
+    use crate::io::LogReader;
+    let read = fixture.harness.store.read(LOG, 2, 1).expect("readable");
     assert_eq!(read[0].header.base_offset, 3);
-    put(&mut one, &[("d", Some("1"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(3, "c=1"), (4, "a=3"), (5, "b=2"), (6, "d=1")]);
-    one.restart();
-    assert_eq!(one.log.clean_end(), 6);
+    put(&mut fixture, &[("d", Some("1"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(3, "c=1"), (4, "a=3"), (5, "b=2"), (6, "d=1")]);
+    fixture.restart();
+    assert_eq!(fixture.log.clean_end(), 6);
 }
 
 #[test]
-fn a_tombstone_stays_until_its_horizon_and_takes_its_key_along() {
-    let mut one = TestLog::with_config(compacted_config());
-    put(&mut one, &[("a", Some("1"))]);
-    put(&mut one, &[("a", None), ("b", Some("1"))]);
-    put(&mut one, &[("c", Some("1"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1")]);
-    assert_eq!(batches(&one)[0].header.delete_horizon_ms(), Some(one.harness.wall.0 + 1_000));
-    assert_eq!(remaining_records(&one)[0].timestamp, NOW_MS);
-    one.harness.advance(999);
-    put(&mut one, &[("c", Some("2"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(1, "a=-"), (2, "b=1"), (3, "c=1"), (4, "c=2")]);
-    one.harness.advance(1);
-    put(&mut one, &[("c", Some("3"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(2, "b=1"), (4, "c=2"), (5, "c=3")]);
+fn a_tombstone_and_its_key_are_removed_at_the_delete_horizon() {
+    let mut fixture = TestLog::with_config(compacted_config());
+    put(&mut fixture, &[("a", Some("1"))]);
+    put(&mut fixture, &[("a", None), ("b", Some("1"))]);
+    put(&mut fixture, &[("c", Some("1"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(1, "a=-"), (2, "b=1"), (3, "c=1")]);
+    assert_eq!(batches(&fixture)[0].header.delete_horizon_ms(), Some(fixture.harness.wall.0 + 1_000));
+    assert_eq!(remaining_records(&fixture)[0].timestamp, NOW_MS);
+    fixture.harness.advance(999);
+    put(&mut fixture, &[("c", Some("2"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(1, "a=-"), (2, "b=1"), (3, "c=1"), (4, "c=2")]);
+    fixture.harness.advance(1);
+    put(&mut fixture, &[("c", Some("3"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(2, "b=1"), (4, "c=2"), (5, "c=3")]);
 }
 
 #[test]
-fn an_open_transaction_is_not_touched_and_an_aborted_one_goes() {
-    let mut one = TestLog::with_config(compacted_config());
+fn an_open_transaction_is_kept_and_an_aborted_one_is_removed() {
+    let mut fixture = TestLog::with_config(compacted_config());
     let batch_for =
         |key: &str, sequence| keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build();
-    put(&mut one, &[("a", Some("1"))]);
-    put(&mut one, &[("a", Some("2"))]);
-    one.append(1, batch_for("a", 0).expect("a batch")).expect("appended");
-    put(&mut one, &[("a", Some("3"))]);
-    put(&mut one, &[("x", Some("1"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(1, "a=2"), (2, "a=t"), (3, "a=3"), (4, "x=1")]);
-    let config = one.config.clone();
-    let log = &mut one.log;
-    one.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, false)], 1, &config, false)).expect("appended");
-    put(&mut one, &[("x", Some("2"))]);
-    clean(&mut one).expect("dirty");
+    put(&mut fixture, &[("a", Some("1"))]);
+    put(&mut fixture, &[("a", Some("2"))]);
+    fixture.append(1, batch_for("a", 0).expect("a batch")).expect("appended");
+    put(&mut fixture, &[("a", Some("3"))]);
+    put(&mut fixture, &[("x", Some("1"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(1, "a=2"), (2, "a=t"), (3, "a=3"), (4, "x=1")]);
+    let config = fixture.config.clone();
+    let log = &mut fixture.log;
+    fixture
+        .harness
+        .step(|cx| log.append_as_leader(cx, vec![marker(7, 0, false)], 1, &config, false))
+        .expect("appended");
+    put(&mut fixture, &[("x", Some("2"))]);
+    clean(&mut fixture).expect("dirty");
     // The producer's last batch stays for its sequence number, and so does its marker.
     let headers =
-        batches(&one).iter().map(|batch| (batch.header.base_offset, batch.header.record_count)).collect::<Vec<_>>();
+        batches(&fixture).iter().map(|batch| (batch.header.base_offset, batch.header.record_count)).collect::<Vec<_>>();
     assert_eq!(headers, [(2, 0), (3, 1), (4, 1), (5, 1), (6, 1)]);
-    assert_eq!(one.log.last_stable_offset(7), 7);
-    one.restart();
-    assert_eq!(one.log.last_stable_offset(7), 7, "what is empty begins no transaction");
+    assert_eq!(fixture.log.last_stable_offset(7), 7);
+    fixture.restart();
+    assert_eq!(fixture.log.last_stable_offset(7), 7, "what is empty begins no transaction");
     // It is removed when the producer has written another batch, and the marker some time later.
-    one.append(1, batch_for("b", 1).expect("a batch")).expect("appended");
-    let log = &mut one.log;
-    one.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, true)], 1, &config, false)).expect("appended");
+    fixture.append(1, batch_for("b", 1).expect("a batch")).expect("appended");
+    let log = &mut fixture.log;
+    fixture.harness.step(|cx| log.append_as_leader(cx, vec![marker(7, 0, true)], 1, &config, false)).expect("appended");
     for round in 0..3 {
-        put(&mut one, &[("y", Some("1"))]);
-        one.harness.advance(1_001);
-        clean(&mut one).unwrap_or_else(|| panic!("dirty in round {round}"));
+        put(&mut fixture, &[("y", Some("1"))]);
+        fixture.harness.advance(1_001);
+        clean(&mut fixture).unwrap_or_else(|| panic!("dirty in round {round}"));
     }
-    assert!(batches(&one).iter().all(|batch| batch.header.base_offset != 2 && batch.header.base_offset != 5));
-    assert!(one.log.aborted_transactions(0, 20).is_empty());
+    assert!(batches(&fixture).iter().all(|batch| batch.header.base_offset != 2 && batch.header.base_offset != 5));
+    assert!(fixture.log.aborted_transactions(0, 20).is_empty());
 }
 
 /// A producer has aborted a transaction and committed the next one.
 fn aborted_and_committed() -> TestLog {
-    let mut one = TestLog::with_config(compacted_config());
+    let mut fixture = TestLog::with_config(compacted_config());
     for (key, sequence, commits) in [("a", 0, false), ("b", 1, true)] {
         let batch = keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build().expect("a batch");
-        one.append(1, batch).expect("appended");
-        one.append_internal(1, vec![marker(7, 0, commits)]).expect("ended");
+        fixture.append(1, batch).expect("appended");
+        fixture.append_internal(1, vec![marker(7, 0, commits)]).expect("ended");
     }
-    one
+    fixture
 }
 
 /// A consumer with an aborted transaction in its response skips all transactional records of the producer up to the marker.
 #[test]
 fn a_listed_aborted_transaction_keeps_its_marker() {
-    let mut one = aborted_and_committed();
-    let config = one.config.clone();
-    let has_marker = |one: &TestLog| batches(one).iter().any(|batch| batch.header.base_offset == 1);
-    let is_listed = |one: &TestLog| !one.log.aborted_transactions(0, 20).is_empty();
-    put(&mut one, &[("x", Some("1"))]);
-    clean(&mut one).expect("dirty");
-    assert!(has_marker(&one) && is_listed(&one));
+    let mut fixture = aborted_and_committed();
+    let config = fixture.config.clone();
+    let has_marker = |fixture: &TestLog| batches(fixture).iter().any(|batch| batch.header.base_offset == 1);
+    let is_listed = |fixture: &TestLog| !fixture.log.aborted_transactions(0, 20).is_empty();
+    put(&mut fixture, &[("x", Some("1"))]);
+    clean(&mut fixture).expect("dirty");
+    assert!(has_marker(&fixture) && is_listed(&fixture));
     // The broker crashes after a pass has set the marker's delete horizon, and before its end.
-    put(&mut one, &[("x", Some("2"))]);
-    let (log, end) = (&mut one.log, 6);
-    let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, end, &config));
+    put(&mut fixture, &[("x", Some("2"))]);
+    let (log, end) = (&mut fixture.log, 6);
+    let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, end, &config));
     for _ in 0..3 {
-        one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)).expect("readable");
+        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
     }
-    one.restart();
-    assert!(batches(&one).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_listed(&one));
+    fixture.restart();
+    assert!(batches(&fixture).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_listed(&fixture));
     for _ in 0..3 {
-        one.harness.advance(1_001);
-        put(&mut one, &[("x", Some("3"))]);
-        clean(&mut one).expect("dirty");
-        assert!(has_marker(&one) || !is_listed(&one));
+        fixture.harness.advance(1_001);
+        put(&mut fixture, &[("x", Some("3"))]);
+        clean(&mut fixture).expect("dirty");
+        assert!(has_marker(&fixture) || !is_listed(&fixture));
     }
-    assert!(!has_marker(&one) && !is_listed(&one));
+    assert!(!has_marker(&fixture) && !is_listed(&fixture));
 }
 
 #[test]
 fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
-    let mut one = aborted_and_committed();
-    let config = one.config.clone();
-    put(&mut one, &[("x", Some("1"))]);
-    clean(&mut one).expect("dirty");
+    let mut fixture = aborted_and_committed();
+    let config = fixture.config.clone();
+    put(&mut fixture, &[("x", Some("1"))]);
+    clean(&mut fixture).expect("dirty");
     // The pass that sets the delete horizon starts with a checkpoint, which still lists the transaction.
-    put(&mut one, &[("x", Some("2"))]);
-    let listed = one.log.end_offset();
-    let log = &mut one.log;
-    let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, listed, &config));
+    put(&mut fixture, &[("x", Some("2"))]);
+    let listed = fixture.log.end_offset();
+    let log = &mut fixture.log;
+    let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, listed, &config));
     for _ in 0..2 {
-        one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)).expect("readable");
+        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
     }
-    put(&mut one, &[("x", Some("3"))]);
-    let log = &mut one.log;
-    while matches!(one.harness.step(|cx| log.clean(cx, &mut cleaning, &config)), Ok(CleaningProgress::InProgress)) {}
-    one.harness.advance(1_001);
-    put(&mut one, &[("x", Some("4"))]);
-    clean(&mut one).expect("dirty");
-    assert!(batches(&one).iter().all(|batch| batch.header.base_offset != 1), "the marker is gone");
-    assert!(one.log.checkpoints.contains(&listed));
-    let log = &mut one.log;
-    one.harness.step(|cx| log.truncate(cx, listed, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
-    assert!(one.log.aborted_transactions(0, 20).is_empty());
+    put(&mut fixture, &[("x", Some("3"))]);
+    let log = &mut fixture.log;
+    while matches!(
+        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)),
+        Ok(CleaningProgress::InProgress)
+    ) {}
+    fixture.harness.advance(1_001);
+    put(&mut fixture, &[("x", Some("4"))]);
+    clean(&mut fixture).expect("dirty");
+    assert!(batches(&fixture).iter().all(|batch| batch.header.base_offset != 1), "the marker is gone");
+    assert!(fixture.log.checkpoints.contains(&listed));
+    let log = &mut fixture.log;
+    fixture.harness.step(|cx| log.truncate(cx, listed, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
+    assert!(fixture.log.aborted_transactions(0, 20).is_empty());
 }
 
 #[test]
 fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
-    let mut one = TestLog::with_config(compacted_config());
+    let mut fixture = TestLog::with_config(compacted_config());
     for sequence in 0..4 {
         let batch = keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
-        one.append(1, batch).expect("appended");
+        fixture.append(1, batch).expect("appended");
     }
-    put(&mut one, &[("a", Some("2"))]);
-    put(&mut one, &[("a", Some("3"))]);
-    clean(&mut one).expect("dirty");
-    assert_records(&one, &[(4, "a=2"), (5, "a=3")]);
-    let before: Vec<ProducerSummary> = one.log.producers().collect();
-    let checkpoints = one.log.checkpoints.clone();
-    let log = &one.log;
-    one.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
-    one.restart();
-    assert_eq!(one.log.producers().collect::<Vec<_>>(), before);
+    put(&mut fixture, &[("a", Some("2"))]);
+    put(&mut fixture, &[("a", Some("3"))]);
+    clean(&mut fixture).expect("dirty");
+    assert_records(&fixture, &[(4, "a=2"), (5, "a=3")]);
+    let before: Vec<ProducerSummary> = fixture.log.producers().collect();
+    let checkpoints = fixture.log.checkpoints.clone();
+    let log = &fixture.log;
+    fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
+    fixture.restart();
+    assert_eq!(fixture.log.producers().collect::<Vec<_>>(), before);
     let next = keyed_batch(&[("a", Some("4"))]).producer(7, 2, 4).build().expect("a batch");
-    assert_eq!(one.append(1, next).expect("the next sequence number").first_offset, 6);
+    assert_eq!(fixture.append(1, next).expect("the next sequence number").first_offset, 6);
 }
 
 #[test]
 fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off() {
     for uncommitted in [1, 6] {
-        let mut one = TestLog::with_config(compacted_config());
+        let mut fixture = TestLog::with_config(compacted_config());
         let batch_for = |sequence| keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
         for sequence in 0..4 {
-            one.append(1, batch_for(sequence)).expect("appended");
+            fixture.append(1, batch_for(sequence)).expect("appended");
         }
-        put(&mut one, &[("a", Some("2"))]);
-        let committed = one.log.end_offset();
+        put(&mut fixture, &[("a", Some("2"))]);
+        let committed = fixture.log.end_offset();
         for sequence in 4..4 + uncommitted {
-            one.append(1, batch_for(sequence)).expect("appended");
+            fixture.append(1, batch_for(sequence)).expect("appended");
         }
-        clean_up_to(&mut one, committed).expect("dirty");
-        one.truncate(committed);
-        let checkpoints = one.log.checkpoints.clone();
-        let log = &one.log;
-        one.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
-        one.restart();
-        let repeated = one.append(1, batch_for(3)).expect("it is there already");
+        clean_up_to(&mut fixture, committed).expect("dirty");
+        fixture.truncate(committed);
+        let checkpoints = fixture.log.checkpoints.clone();
+        let log = &fixture.log;
+        fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
+        fixture.restart();
+        let repeated = fixture.append(1, batch_for(3)).expect("it is there already");
         assert_eq!((repeated.first_offset, repeated.is_duplicate), (3, true), "{uncommitted} were cut off");
-        assert_eq!(one.append(1, batch_for(4)).expect("the next sequence number").first_offset, committed);
+        assert_eq!(fixture.append(1, batch_for(4)).expect("the next sequence number").first_offset, committed);
     }
 }
 
 #[test]
-fn young_records_wait_and_old_ones_are_due() {
+fn compaction_respects_the_min_and_max_lag() {
     let lag = TopicConfig { min_compaction_lag_ms: 500, min_cleanable_dirty_millionths: 999_999, ..compacted_config() };
-    let mut one = TestLog::with_config(TopicConfig { max_compaction_lag_ms: 2_000, ..lag });
+    let mut fixture = TestLog::with_config(TopicConfig { max_compaction_lag_ms: 2_000, ..lag });
     for value in ["1", "2", "3"] {
-        put(&mut one, &[("a", Some(value))]);
+        put(&mut fixture, &[("a", Some(value))]);
     }
-    let to_clean = |one: &TestLog| one.log.cleaning_priority(one.harness.wall, one.log.end_offset(), &one.config);
-    assert_eq!(to_clean(&one), None, "too young");
-    one.harness.advance(501);
-    assert_eq!(to_clean(&one), Some(LogToClean { is_due: false, ratio_millionths: 1_000_000 }));
-    clean(&mut one).expect("dirty");
-    put(&mut one, &[("a", Some("4"))]);
-    one.harness.advance(501);
-    assert_eq!(to_clean(&one), None, "too little is dirty");
-    one.harness.advance(2_000);
-    assert!(to_clean(&one).is_some_and(|found| found.is_due));
-    one.config.cleanup_compact = false;
-    assert_eq!(to_clean(&one), None);
+    let to_clean = |fixture: &TestLog| {
+        fixture.log.cleaning_priority(fixture.harness.wall, fixture.log.end_offset(), &fixture.config)
+    };
+    assert_eq!(to_clean(&fixture), None, "too young");
+    fixture.harness.advance(501);
+    assert_eq!(to_clean(&fixture), Some(CleaningPriority { is_due: false, ratio_millionths: 1_000_000 }));
+    clean(&mut fixture).expect("dirty");
+    put(&mut fixture, &[("a", Some("4"))]);
+    fixture.harness.advance(501);
+    assert_eq!(to_clean(&fixture), None, "too little is dirty");
+    fixture.harness.advance(2_000);
+    assert!(to_clean(&fixture).is_some_and(|found| found.is_due));
+    fixture.config.cleanup_compact = false;
+    assert_eq!(to_clean(&fixture), None);
 }
 
 #[test]
 fn a_truncation_aborts_the_current_pass() {
-    let mut one = TestLog::with_config(compacted_config());
+    let mut fixture = TestLog::with_config(compacted_config());
     for value in ["1", "2", "3"] {
-        put(&mut one, &[("a", Some(value))]);
+        put(&mut fixture, &[("a", Some(value))]);
     }
-    let (log, config) = (&mut one.log, &one.config);
-    let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, 3, config));
-    one.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
-    let progress = one.harness.step(|cx| log.clean(cx, &mut cleaning, config)).expect("readable");
+    let (log, config) = (&mut fixture.log, &fixture.config);
+    let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, 3, config));
+    fixture.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
+    let progress = fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, config)).expect("readable");
     assert_eq!(progress, CleaningProgress::Aborted);
 }
 
 #[test]
 fn a_record_without_a_key_is_refused() {
-    let mut one = TestLog::with_config(compacted_config());
+    let mut fixture = TestLog::with_config(compacted_config());
     let mut builder = keyed_batch(&[("a", Some("1"))]);
     builder.push(NOW_MS, None, Some(b"v"), &[]);
-    let error = one.append(1, builder.build().expect("a batch")).expect_err("no key");
+    let error = fixture.append(1, builder.build().expect("a batch")).expect_err("no key");
     assert_eq!((error.code, error.record_errors[0].batch_index), (ErrorCode::InvalidRecord, 1));
-    one.config.cleanup_compact = false;
-    let batch = BatchBuilder::new().value(NOW_MS, b"v").build().expect("a batch");
-    one.append(1, batch).expect("any other topic takes it");
+    fixture.config.cleanup_compact = false;
+    let batch = BatchBuilder::new().with_value(NOW_MS, b"v").build().expect("a batch");
+    fixture.append(1, batch).expect("any other topic takes it");
 }
 
 #[test]
@@ -366,7 +374,7 @@ fn latest_values(records: &[Record]) -> BTreeMap<Bytes, (i64, Option<Bytes>)> {
 proptest! {
     #[test]
     fn compaction_preserves_the_last_value_of_each_key(actions in actions()) {
-        let mut one = TestLog::with_config(compacted_config());
+        let mut fixture = TestLog::with_config(compacted_config());
         let (mut written, mut cleaning): (Vec<Record>, Option<CleaningPass>) = (Vec::new(), None);
         for action in actions {
             match action {
@@ -374,37 +382,37 @@ proptest! {
                     let mut builder = BatchBuilder::new().compression(Compression::ALL[codec]);
                     for (key, has_value) in records {
                         let value = written.len().to_be_bytes();
-                        builder.push(one.harness.wall.0, Some(&[key]), has_value.then_some(&value[..]), &[]);
+                        builder.push(fixture.harness.wall.0, Some(&[key]), has_value.then_some(&value[..]), &[]);
                     }
-                    let first = one.log.end_offset();
+                    let first = fixture.log.end_offset();
                     let batch = builder.build().expect("a batch");
-                    one.append(1, batch.clone()).expect("appended");
+                    fixture.append(1, batch.clone()).expect("appended");
                     written.extend(records::decode(&batch.with_offset_and_epoch(first, 1)).expect("records"));
                 }
                 Action::Slice => {
-                    let (log, config) = (&mut one.log, &one.config);
+                    let (log, config) = (&mut fixture.log, &fixture.config);
                     let end = log.end_offset();
                     let mut pass = match cleaning.take() {
                         Some(pass) => pass,
-                        None => one.harness.step(|cx| log.begin_cleaning(cx, end, config)),
+                        None => fixture.harness.step(|cx| log.begin_cleaning(cx, end, config)),
                     };
-                    let progress = one.harness.step(|cx| log.clean(cx, &mut pass, config)).expect("readable");
+                    let progress = fixture.harness.step(|cx| log.clean_slice(cx, &mut pass, config)).expect("readable");
                     cleaning = (progress == CleaningProgress::InProgress).then_some(pass);
                 }
-                Action::Wait(milliseconds) => one.harness.advance(milliseconds),
+                Action::Wait(milliseconds) => fixture.harness.advance(milliseconds),
                 Action::Trim(forward) => {
-                    let to = one.log.start_offset() + forward;
-                    let log = &mut one.log;
-                    one.harness.step(|cx| log.trim(cx, to));
+                    let to = fixture.log.start_offset() + forward;
+                    let log = &mut fixture.log;
+                    fixture.harness.step(|cx| log.advance_start_offset(cx, to));
                 }
                 Action::Restart => {
-                    one.restart();
+                    fixture.restart();
                     cleaning = None;
                 }
             }
-            let start = one.log.start_offset();
+            let start = fixture.log.start_offset();
             let expected: Vec<Record> = written.iter().filter(|record| record.offset >= start).cloned().collect();
-            let found: Vec<Record> = remaining_records(&one).into_iter().filter(|record| record.offset >= start).collect();
+            let found: Vec<Record> = remaining_records(&fixture).into_iter().filter(|record| record.offset >= start).collect();
             for record in &found {
                 prop_assert!(expected.contains(record), "{record:?} was never written");
             }

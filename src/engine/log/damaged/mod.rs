@@ -4,8 +4,8 @@
 //!
 //! Not here: whether this is allowed (only if there is no other replica, or if the log is fetched again anyway).
 
-use crate::io::{Ctx, LogInfo, StorageOp};
-use crate::log::epochs::EpochCache;
+use crate::io::{Ctx, StorageOp, StoreLogSummary};
+use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::LogId;
@@ -13,8 +13,9 @@ use kafkarium_protocol::records::BatchBuilder;
 use std::ops::{ControlFlow, Range};
 
 /// Removes a damaged range from a log that is not recovered yet.
-pub(crate) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &LogInfo, range: &Range<i64>) {
-    let epochs = cx.log().meta(&format!("log/{}/epochs", info.log.0)).and_then(EpochCache::decode).unwrap_or_default();
+pub(crate) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &StoreLogSummary, range: &Range<i64>) {
+    let epochs =
+        cx.log().meta(&format!("log/{}/epochs", info.log.0)).and_then(LeaderEpochCache::decode).unwrap_or_default();
     let epoch = epochs.epoch_at(info.end_offset - 1).unwrap_or(0);
     for op in removal_ops(cx, info.log, info.start_offset, info.end_offset, epoch, range) {
         cx.write(op);
@@ -25,7 +26,7 @@ impl PartitionLog {
     /// Removes a damaged range from the log.
     pub(crate) fn remove_damaged_range(&mut self, cx: &mut Ctx<'_>, range: &Range<i64>) {
         let epoch = self.epoch_at(self.end_offset - 1).unwrap_or(0);
-        self.changed_from = Some(self.changed_from.map_or(range.start, |cut| cut.min(range.start)));
+        self.first_changed_offset = Some(self.first_changed_offset.map_or(range.start, |cut| cut.min(range.start)));
         for op in removal_ops(cx, self.id, self.start_offset, self.end_offset, epoch, range) {
             if let StorageOp::Append { batch, .. } = &op {
                 self.last_batch = Some(BatchFingerprint::from_header(&batch.header));
@@ -52,7 +53,7 @@ fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range
 }
 
 fn empty_batch(offset: i64, leader_epoch: i32, timestamp: i64) -> Batch {
-    let builder = BatchBuilder::new().base_offset(offset).leader_epoch(leader_epoch).value(timestamp, b"");
+    let builder = BatchBuilder::new().base_offset(offset).leader_epoch(leader_epoch).with_value(timestamp, b"");
     builder.build().expect("an uncompressed batch of one record").without_records()
 }
 

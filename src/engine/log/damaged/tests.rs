@@ -1,24 +1,24 @@
-//! What is left of a log when a stretch of it is taken out.
+//! Tests the removal of a damaged range from a log.
 
 use super::*;
 use crate::config::TopicConfig;
-use crate::io::LogRead;
-use crate::testing::Harness;
+use crate::io::LogReader;
+use crate::testing::StepHarness;
 use kafkarium_protocol::ids::PartitionId;
 
-fn create_log(harness: &mut Harness, batches: usize) -> PartitionLog {
+fn create_log(harness: &mut StepHarness, batches: usize) -> PartitionLog {
     harness.step(|cx| {
         let mut log = PartitionLog::create(cx, LogId(4), PartitionId::METADATA, "orders");
         log.begin_epoch(cx, 3);
         for _ in 0..batches {
-            let batch = BatchBuilder::new().value(1, b"a").value(1, b"b").build().expect("a batch");
+            let batch = BatchBuilder::new().with_value(1, b"a").with_value(1, b"b").build().expect("a batch");
             log.append_as_leader(cx, vec![batch], 3, &TopicConfig::default(), false).expect("it fits");
         }
         log
     })
 }
 
-fn offsets(harness: &Harness) -> Vec<(i64, i32)> {
+fn offsets(harness: &StepHarness) -> Vec<(i64, i32)> {
     let batches = harness.store.read(LogId(4), 0, usize::MAX).expect("readable");
     batches.iter().map(|batch| (batch.header.last_offset(), batch.header.record_count)).collect()
 }
@@ -26,7 +26,7 @@ fn offsets(harness: &Harness) -> Vec<(i64, i32)> {
 #[test]
 fn removing_any_range_keeps_the_log_end_offset() {
     for (range, left) in [(2..4, vec![(1, 2), (5, 2)]), (4..6, vec![(1, 2), (3, 2), (5, 0)]), (0..6, vec![(5, 0)])] {
-        let mut harness = Harness::new(1);
+        let mut harness = StepHarness::new(1);
         let mut log = create_log(&mut harness, 3);
         harness.step(|cx| log.remove_damaged_range(cx, &range));
         assert_eq!((offsets(&harness), log.end_offset()), (left, 6), "{range:?}");
@@ -38,7 +38,7 @@ fn removing_any_range_keeps_the_log_end_offset() {
 
 #[test]
 fn a_log_that_is_not_recovered_yet_keeps_its_last_epoch() {
-    let mut harness = Harness::new(1);
+    let mut harness = StepHarness::new(1);
     create_log(&mut harness, 2);
     let info = harness.store.logs().remove(0);
     harness.step(|cx| remove_damaged_range(cx, &info, &(2..4)));

@@ -8,10 +8,10 @@
 //! (`retention/mod.rs`).
 
 use crate::config::TopicConfig;
-use crate::io::{Ctx, ReadError, StorageOp};
-use crate::log::epochs::EpochCache;
-use crate::log::producer_state::{ProducerState, ProducerSummary};
-use crate::log::segments::Segments;
+use crate::io::{Ctx, LogReadError, StorageOp};
+use crate::log::epochs::LeaderEpochCache;
+use crate::log::producer_state::{ProducerStateManager, ProducerSummary};
+use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use crate::log::transactions::AbortedTransaction;
 use crate::mutant::Mutant;
@@ -45,13 +45,13 @@ pub struct PartitionLog {
     pub(super) end_offset: i64,
     pub(super) persisted_end: i64,
     /// Writes that are not persisted yet: the step's sequence number, and the log end offset that it persists.
-    pub(super) pending: VecDeque<(u64, i64)>,
+    pub(super) pending_writes: VecDeque<(u64, i64)>,
     pub(super) syncs_writes: bool,
-    pub(super) epochs: EpochCache,
+    pub(super) epochs: LeaderEpochCache,
     /// The stored epochs are outdated, because recovery has truncated or completed them.
-    pub(super) epochs_unwritten: bool,
-    pub(super) producers: ProducerState,
-    pub(super) segments: Segments,
+    pub(super) has_dirty_epochs: bool,
+    pub(super) producers: ProducerStateManager,
+    pub(super) segments: LogSegments,
     pub(super) time_index: TimeIndex,
     /// The offsets of the stored checkpoints, ascending.
     pub(super) checkpoints: Vec<i64>,
@@ -61,8 +61,8 @@ pub struct PartitionLog {
     pub(super) clean_end: i64,
     /// The number of truncations of the log.
     pub(super) truncations: u64,
-    /// The lowest offset from which on records were removed or replaced since [`PartitionLog::take_changed_from`].
-    pub(super) changed_from: Option<i64>,
+    /// The lowest offset from which on records were removed or replaced since [`PartitionLog::take_first_changed_offset`].
+    pub(super) first_changed_offset: Option<i64>,
 }
 
 impl PartitionLog {
@@ -73,19 +73,19 @@ impl PartitionLog {
             start_offset: offset,
             end_offset: offset,
             persisted_end: offset,
-            pending: VecDeque::new(),
+            pending_writes: VecDeque::new(),
             syncs_writes: id == LogId::METADATA,
-            epochs: EpochCache::default(),
-            epochs_unwritten: false,
-            producers: ProducerState::default(),
-            segments: Segments::new(offset),
+            epochs: LeaderEpochCache::default(),
+            has_dirty_epochs: false,
+            producers: ProducerStateManager::default(),
+            segments: LogSegments::new(offset),
             time_index: TimeIndex::default(),
             checkpoints: Vec::new(),
             bytes_since_checkpoint: 0,
             last_batch: None,
             clean_end: offset,
             truncations: 0,
-            changed_from: None,
+            first_changed_offset: None,
         }
     }
 
@@ -175,7 +175,12 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn truncate(&mut self, cx: &mut Ctx<'_>, end_offset: i64, reason: TruncationReason) -> Result<bool, ReadError> {
+    pub fn truncate(
+        &mut self,
+        cx: &mut Ctx<'_>,
+        end_offset: i64,
+        reason: TruncationReason,
+    ) -> Result<bool, LogReadError> {
         if end_offset >= self.end_offset {
             let epochs_changed =
                 !cx.has_mutant(Mutant::EpochCacheNotTruncated) && self.epochs.truncate_from_end(end_offset);
@@ -195,7 +200,7 @@ impl PartitionLog {
         self.write(cx, StorageOp::Truncate { log: self.id, end_offset });
         self.end_offset = end_offset;
         self.persisted_end = self.persisted_end.min(end_offset);
-        for (_, pending_end) in &mut self.pending {
+        for (_, pending_end) in &mut self.pending_writes {
             *pending_end = end_offset.min(*pending_end);
         }
         let epochs_changed = self.epochs.truncate_from_end(end_offset);
@@ -211,7 +216,7 @@ impl PartitionLog {
         Ok(true)
     }
 
-    fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, ReadError> {
+    fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, LogReadError> {
         let mut removed = TruncationPlan { end_offset, bytes: 0, had_producers: false };
         cx.log().scan(self.id, end_offset, &mut |header| {
             removed.end_offset = removed.end_offset.min(header.base_offset);
@@ -223,7 +228,7 @@ impl PartitionLog {
         Ok(removed)
     }
 
-    fn rebuild_time_index(&mut self, cx: &Ctx<'_>) -> Result<(), ReadError> {
+    fn rebuild_time_index(&mut self, cx: &Ctx<'_>) -> Result<(), LogReadError> {
         let from = self.time_index.truncate(self.end_offset).unwrap_or(self.start_offset);
         let index = &mut self.time_index;
         let mut last_batch = None;
@@ -258,11 +263,11 @@ impl PartitionLog {
         self.start_offset = offset;
         self.end_offset = offset;
         self.on_truncated(cx);
-        self.changed_from = Some(i64::MIN);
+        self.first_changed_offset = Some(i64::MIN);
         // There are no records below the new start, so the offset counts as persisted.
         self.persisted_end = offset;
-        self.pending.clear();
-        self.producers = ProducerState::default();
+        self.pending_writes.clear();
+        self.producers = ProducerStateManager::default();
         self.segments.reset(offset);
         self.time_index = TimeIndex::default();
         self.bytes_since_checkpoint = 0;
@@ -270,13 +275,13 @@ impl PartitionLog {
     }
 
     /// The lowest offset from which on records were removed or replaced since the last call: a copy of the log is valid up to there.
-    pub fn take_changed_from(&mut self) -> Option<i64> {
-        self.changed_from.take()
+    pub fn take_first_changed_offset(&mut self) -> Option<i64> {
+        self.first_changed_offset.take()
     }
 
     /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
     #[must_use]
-    pub fn move_to(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
+    pub fn with_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
             log.write(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
@@ -302,18 +307,18 @@ impl PartitionLog {
     /// changed.
     pub fn on_persisted(&mut self, seq: u64) -> bool {
         let before = self.persisted_end;
-        while let Some(&(pending_seq, end)) = self.pending.front()
+        while let Some(&(pending_seq, end)) = self.pending_writes.front()
             && pending_seq <= seq
         {
-            self.pending.pop_front();
+            self.pending_writes.pop_front();
             self.persisted_end = self.persisted_end.max(end);
         }
         self.persisted_end != before
     }
 
     /// Whether some writes are not persisted yet.
-    pub fn has_pending(&self) -> bool {
-        !self.pending.is_empty()
+    pub fn has_pending_writes(&self) -> bool {
+        !self.pending_writes.is_empty()
     }
 
     /// The end for consumers with read_committed: the first record of a transaction that is open or whose marker is not
@@ -358,7 +363,7 @@ impl PartitionLog {
 
     /// Removes all producers, for the mutant that does not rebuild them.
     pub(crate) fn clear_producers(&mut self) {
-        self.producers = ProducerState::default();
+        self.producers = ProducerStateManager::default();
     }
 
     /// The leader epochs with their start offsets, oldest first.
@@ -392,9 +397,9 @@ impl PartitionLog {
     /// The log end offset becomes persisted with this step.
     pub(super) fn track_pending_write(&mut self, cx: &Ctx<'_>) {
         let seq = cx.persist_seq();
-        match self.pending.back_mut() {
+        match self.pending_writes.back_mut() {
             Some((last, end)) if *last == seq => *end = self.end_offset,
-            _ => self.pending.push_back((seq, self.end_offset)),
+            _ => self.pending_writes.push_back((seq, self.end_offset)),
         }
         if cx.has_mutant(Mutant::SyncedTooEarly) {
             self.persisted_end = self.end_offset;
@@ -403,7 +408,7 @@ impl PartitionLog {
 
     /// Writes the epochs if they have changed, or if the stored ones are outdated.
     pub(super) fn write_epochs(&mut self, cx: &mut Ctx<'_>, have_changed: bool) {
-        if !std::mem::take(&mut self.epochs_unwritten) && !have_changed {
+        if !std::mem::take(&mut self.has_dirty_epochs) && !have_changed {
             return;
         }
         let (key, value) = (self.epochs_key(), self.epochs.encode());

@@ -2,7 +2,7 @@
 //!
 //! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes them, one at a time.
 
-use crate::io::{LogRead, ReadError};
+use crate::io::{LogReadError, LogReader};
 use crate::log::partition_log::PartitionLog;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::records;
@@ -27,11 +27,11 @@ impl PartitionLog {
     /// If the log cannot be read.
     pub fn read(
         &self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         from: i64,
         max_bytes: usize,
         limit_offset: i64,
-    ) -> Result<Vec<Batch>, ReadError> {
+    ) -> Result<Vec<Batch>, LogReadError> {
         if from >= limit_offset || from >= self.end_offset {
             return Ok(Vec::new());
         }
@@ -46,7 +46,7 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn batch_at(&self, read: &dyn LogRead, offset: i64) -> Result<Option<BatchHeader>, ReadError> {
+    pub fn batch_at(&self, read: &dyn LogReader, offset: i64) -> Result<Option<BatchHeader>, LogReadError> {
         self.find_batch(read, offset, |_| true)
     }
 
@@ -56,10 +56,10 @@ impl PartitionLog {
     /// If the log cannot be read.
     pub fn offset_for_time(
         &self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         timestamp_ms: i64,
         limit_offset: i64,
-    ) -> Result<Option<TimestampAndOffset>, ReadError> {
+    ) -> Result<Option<TimestampAndOffset>, LogReadError> {
         if timestamp_ms > self.time_index.max_timestamp() {
             return Ok(None);
         }
@@ -85,9 +85,9 @@ impl PartitionLog {
     /// If the log cannot be read.
     pub fn max_timestamp(
         &self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         limit_offset: i64,
-    ) -> Result<Option<TimestampAndOffset>, ReadError> {
+    ) -> Result<Option<TimestampAndOffset>, LogReadError> {
         let (mut largest, from) = self.time_index.max_timestamp_below(limit_offset).unwrap_or((-1, self.start_offset));
         let from = from.max(self.start_offset);
         read.scan(self.id, from, &mut |header| {
@@ -120,10 +120,10 @@ impl PartitionLog {
 
     fn find_batch(
         &self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         from: i64,
         predicate: impl Fn(&BatchHeader) -> bool,
-    ) -> Result<Option<BatchHeader>, ReadError> {
+    ) -> Result<Option<BatchHeader>, LogReadError> {
         let mut found = None;
         read.scan(self.id, from, &mut |header| {
             if predicate(header) {
@@ -139,10 +139,10 @@ impl PartitionLog {
     /// record.
     fn find_record(
         &self,
-        read: &dyn LogRead,
+        read: &dyn LogReader,
         header: &BatchHeader,
         predicate: impl Fn(i64) -> bool,
-    ) -> Result<Option<TimestampAndOffset>, ReadError> {
+    ) -> Result<Option<TimestampAndOffset>, LogReadError> {
         let leader_epoch = header.leader_epoch;
         let batch = read.read(self.id, header.base_offset, 1)?.into_iter().next();
         let Some(Ok(records)) = batch.map(|batch| records::decode(&batch)) else {

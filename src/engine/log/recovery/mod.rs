@@ -7,11 +7,11 @@
 //! Not here: how a store finds its own end after a crash.
 
 use crate::config::TopicConfig;
-use crate::io::{Ctx, LogInfo, LogRead, ReadError, StorageOp};
-use crate::log::epochs::EpochCache;
+use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
+use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, ProducerState, UnresolvedMarker};
-use crate::log::segments::Segments;
+use crate::log::producer_state::{EndTxnMarker, ProducerStateManager, UnresolvedTxnMarker};
+use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::BatchHeader;
@@ -29,9 +29,9 @@ const CHECKPOINTS_TO_RETAIN: usize = 3;
 struct LogCheckpoint {
     offset: i64,
     last_batch: Option<BatchFingerprint>,
-    segments: Segments,
+    segments: LogSegments,
     time_index: TimeIndex,
-    producers: ProducerState,
+    producers: ProducerStateManager,
 }
 
 impl LogCheckpoint {
@@ -43,9 +43,9 @@ impl LogCheckpoint {
         let leader_epoch = from.try_get_i32().ok()?;
         let crc = from.try_get_u32().ok()?;
         let last_batch = (base_offset >= 0).then_some(BatchFingerprint { base_offset, leader_epoch, crc });
-        let segments = Segments::decode(&mut from, config)?;
+        let segments = LogSegments::decode(&mut from, config)?;
         let time_index = TimeIndex::decode(&mut from)?;
-        let producers = ProducerState::decode(&mut from)?;
+        let producers = ProducerStateManager::decode(&mut from)?;
         from.is_empty().then_some(LogCheckpoint { offset, last_batch, segments, time_index, producers })
     }
 }
@@ -55,12 +55,16 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn recover(info: &LogInfo, read: &dyn LogRead, config: &TopicConfig) -> Result<PartitionLog, ReadError> {
+    pub fn recover(
+        info: &StoreLogSummary,
+        read: &dyn LogReader,
+        config: &TopicConfig,
+    ) -> Result<PartitionLog, LogReadError> {
         let mut log = PartitionLog::empty(info.log, info.partition, info.start_offset);
         log.configure(config);
         log.end_offset = info.end_offset;
         log.checkpoints = log.list_checkpoints(read);
-        let epochs = read.meta(&log.epochs_key()).and_then(EpochCache::decode);
+        let epochs = read.meta(&log.epochs_key()).and_then(LeaderEpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
         let checkpoint = if epochs.is_some() { log.last_checkpoint(read, config)? } else { None };
         log.epochs = epochs.clone().unwrap_or_default();
@@ -81,7 +85,7 @@ impl PartitionLog {
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
         log.recover_clean_end(read.meta(&log.clean_end_meta_key()));
-        log.epochs_unwritten = epochs.unwrap_or_default() != log.epochs;
+        log.has_dirty_epochs = epochs.unwrap_or_default() != log.epochs;
         log.epochs.truncate_from_start(info.start_offset);
         log.segments.trim(info.start_offset);
         log.time_index.trim(info.start_offset);
@@ -89,7 +93,11 @@ impl PartitionLog {
         Ok(log)
     }
 
-    fn replay_headers_from(&mut self, read: &dyn LogRead, from: i64) -> Result<Vec<UnresolvedMarker>, ReadError> {
+    fn replay_headers_from(
+        &mut self,
+        read: &dyn LogReader,
+        from: i64,
+    ) -> Result<Vec<UnresolvedTxnMarker>, LogReadError> {
         let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
@@ -114,7 +122,7 @@ impl PartitionLog {
     }
 
     /// Rebuilds the state of producers from the store.
-    pub(super) fn rebuild_producers(&mut self, read: &dyn LogRead) -> Result<(), ReadError> {
+    pub(super) fn rebuild_producers(&mut self, read: &dyn LogReader) -> Result<(), LogReadError> {
         let checkpoint = self.last_checkpoint(read, &TopicConfig::default())?;
         let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
@@ -122,7 +130,7 @@ impl PartitionLog {
         let (start_offset, mut unresolved) = (self.start_offset, Vec::new());
         read.scan(self.id, from, &mut |header: &BatchHeader| {
             if header.base_offset >= from || from == start_offset {
-                unresolved.extend(producers.apply(header));
+                unresolved.extend(producers.apply_header(header));
             }
             ControlFlow::Continue(())
         })?;
@@ -132,24 +140,28 @@ impl PartitionLog {
     }
 
     /// Drops aborted transactions whose markers compaction has removed since the checkpoint: consumers would skip records until a missing marker.
-    fn drop_aborted_without_marker(&mut self, read: &dyn LogRead, checkpoint: i64) -> Result<(), ReadError> {
+    fn drop_aborted_without_marker(&mut self, read: &dyn LogReader, checkpoint: i64) -> Result<(), LogReadError> {
         let mut removed = BTreeSet::new();
         for aborted in self.producers.transactions.aborted_between(self.start_offset, checkpoint) {
             let marker = aborted.last_offset;
-            let mut is_there = marker >= checkpoint;
-            if !is_there {
+            let mut exists = marker >= checkpoint;
+            if !exists {
                 read.scan(self.id, marker, &mut |header| {
-                    is_there = header.last_offset() == marker && header.record_count > 0;
+                    exists = header.last_offset() == marker && header.record_count > 0;
                     ControlFlow::Break(())
                 })?;
             }
-            removed.extend((!is_there).then_some(marker));
+            removed.extend((!exists).then_some(marker));
         }
         self.producers.transactions.remove_aborted(&removed);
         Ok(())
     }
 
-    fn resolve_markers(&mut self, read: &dyn LogRead, unresolved: Vec<UnresolvedMarker>) -> Result<(), ReadError> {
+    fn resolve_markers(
+        &mut self,
+        read: &dyn LogReader,
+        unresolved: Vec<UnresolvedTxnMarker>,
+    ) -> Result<(), LogReadError> {
         for unresolved in unresolved {
             let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
             if let Some(marker) = batch.as_ref().and_then(EndTxnMarker::from_batch) {
@@ -201,12 +213,12 @@ impl PartitionLog {
     }
 
     fn encode_checkpoint(&self) -> Bytes {
-        let anchor = self.last_batch.unwrap_or(BatchFingerprint { base_offset: -1, leader_epoch: -1, crc: 0 });
+        let fingerprint = self.last_batch.unwrap_or(BatchFingerprint { base_offset: -1, leader_epoch: -1, crc: 0 });
         let mut to = BytesMut::new();
         to.put_u8(VERSION);
-        to.put_i64(anchor.base_offset);
-        to.put_i32(anchor.leader_epoch);
-        to.put_u32(anchor.crc);
+        to.put_i64(fingerprint.base_offset);
+        to.put_i32(fingerprint.leader_epoch);
+        to.put_u32(fingerprint.crc);
         self.segments.encode(&mut to);
         self.time_index.encode(&mut to);
         self.producers.encode(&mut to);
@@ -222,14 +234,18 @@ impl PartitionLog {
         format!("{}{offset:020}", self.checkpoint_prefix())
     }
 
-    fn list_checkpoints(&self, read: &dyn LogRead) -> Vec<i64> {
+    fn list_checkpoints(&self, read: &dyn LogReader) -> Vec<i64> {
         let prefix = self.checkpoint_prefix();
         let offset_of = |key: &String| key.strip_prefix(&prefix)?.parse().ok();
         read.meta_keys(&prefix).iter().filter_map(offset_of).collect()
     }
 
     /// The last checkpoint that matches the log.
-    fn last_checkpoint(&self, read: &dyn LogRead, config: &TopicConfig) -> Result<Option<LogCheckpoint>, ReadError> {
+    fn last_checkpoint(
+        &self,
+        read: &dyn LogReader,
+        config: &TopicConfig,
+    ) -> Result<Option<LogCheckpoint>, LogReadError> {
         for &offset in self.checkpoints.iter().rev().filter(|&&offset| offset <= self.end_offset) {
             let value = read.meta(&self.checkpoint_key(offset));
             let Some(checkpoint) = value.and_then(|value| LogCheckpoint::decode(offset, value, config)) else {
@@ -242,12 +258,12 @@ impl PartitionLog {
         Ok(None)
     }
 
-    fn is_valid_checkpoint(&self, read: &dyn LogRead, checkpoint: &LogCheckpoint) -> Result<bool, ReadError> {
+    fn is_valid_checkpoint(&self, read: &dyn LogReader, checkpoint: &LogCheckpoint) -> Result<bool, LogReadError> {
         match checkpoint.last_batch {
             // The batch before the checkpoint may be deleted by retention.
-            Some(anchor) if anchor.base_offset >= self.start_offset => Ok(self
-                .batch_at(read, anchor.base_offset)?
-                .is_some_and(|header| BatchFingerprint::from_header(&header) == anchor)),
+            Some(fingerprint) if fingerprint.base_offset >= self.start_offset => Ok(self
+                .batch_at(read, fingerprint.base_offset)?
+                .is_some_and(|header| BatchFingerprint::from_header(&header) == fingerprint)),
             _ => Ok(true),
         }
     }

@@ -1,4 +1,4 @@
-//! Restarts: with checkpoints, without, with wrong ones, and after losses.
+//! Tests recovery with valid, missing and invalid checkpoints, and after data loss.
 
 use super::*;
 use crate::io::LogStore;
@@ -7,13 +7,13 @@ use crate::testing::MemoryStore;
 use std::cell::Cell;
 
 /// A store that counts the headers that are read.
-struct CountingStore<'a> {
+struct ReadCountingStore<'a> {
     store: &'a MemoryStore,
     headers: Cell<usize>,
 }
 
-impl LogRead for CountingStore<'_> {
-    fn logs(&self) -> Vec<LogInfo> {
+impl LogReader for ReadCountingStore<'_> {
+    fn logs(&self) -> Vec<StoreLogSummary> {
         self.store.logs()
     }
     fn read(
@@ -21,7 +21,7 @@ impl LogRead for CountingStore<'_> {
         log: kafkarium_protocol::ids::LogId,
         from: i64,
         max: usize,
-    ) -> Result<Vec<kafkarium_protocol::batch::Batch>, ReadError> {
+    ) -> Result<Vec<kafkarium_protocol::batch::Batch>, LogReadError> {
         self.store.read(log, from, max)
     }
     fn scan(
@@ -29,7 +29,7 @@ impl LogRead for CountingStore<'_> {
         log: kafkarium_protocol::ids::LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), LogReadError> {
         self.store.scan(log, from, &mut |header| {
             self.headers.set(self.headers.get() + 1);
             visit(header)
@@ -63,58 +63,58 @@ fn assert_same(recovered: &PartitionLog, live: &PartitionLog) {
 
 /// A log of several segments with all kinds of batches.
 fn busy_log() -> TestLog {
-    let mut one = TestLog::with_config(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
+    let mut fixture = TestLog::with_config(TopicConfig { segment_bytes: 400, ..TopicConfig::default() });
     for i in 0..20 {
-        one.append(1 + i / 6, idempotent_batch(4, 0, i * 2, 2)).expect("appended");
-        one.append(1 + i / 6, transactional_batch(5, 0, i, 1)).expect("appended");
+        fixture.append(1 + i / 6, idempotent_batch(4, 0, i * 2, 2)).expect("appended");
+        fixture.append(1 + i / 6, transactional_batch(5, 0, i, 1)).expect("appended");
         if i % 3 == 2 {
-            one.append_internal(1 + i / 6, vec![marker(5, 0, i % 2 == 0)]).expect("appended");
+            fixture.append_internal(1 + i / 6, vec![marker(5, 0, i % 2 == 0)]).expect("appended");
         }
     }
-    one
+    fixture
 }
 
 #[test]
-fn with_and_without_checkpoints_the_same_state_comes_back() {
-    let mut one = busy_log();
-    assert!(one.log.segments.list().len() > 4);
-    assert_eq!(one.log.checkpoints.len(), CHECKPOINTS_TO_RETAIN);
-    let recovered = one.recovered();
-    assert_same(&recovered, &one.log);
-    assert_eq!(recovered.persisted_end(), one.log.end_offset());
-    assert_eq!(recovered.checkpoints, one.log.checkpoints);
-    for key in one.harness.store.meta_keys("log/7/checkpoint/") {
-        one.harness.store.write(StorageOp::DeleteMeta { key });
+fn recovery_gives_the_same_state_with_and_without_checkpoints() {
+    let mut fixture = busy_log();
+    assert!(fixture.log.segments.list().len() > 4);
+    assert_eq!(fixture.log.checkpoints.len(), CHECKPOINTS_TO_RETAIN);
+    let recovered = fixture.recovered();
+    assert_same(&recovered, &fixture.log);
+    assert_eq!(recovered.persisted_end(), fixture.log.end_offset());
+    assert_eq!(recovered.checkpoints, fixture.log.checkpoints);
+    for key in fixture.harness.store.meta_keys("log/7/checkpoint/") {
+        fixture.harness.store.write(StorageOp::DeleteMeta { key });
     }
-    assert_same(&one.recovered(), &one.log);
-    one.harness.store.write(StorageOp::DeleteMeta { key: "log/7/epochs".to_owned() });
-    assert_same(&one.recovered(), &one.log);
+    assert_same(&fixture.recovered(), &fixture.log);
+    fixture.harness.store.write(StorageOp::DeleteMeta { key: "log/7/epochs".to_owned() });
+    assert_same(&fixture.recovered(), &fixture.log);
 }
 
 #[test]
 fn recovery_reads_what_came_after_the_last_checkpoint() {
-    let one = busy_log();
-    let counting = CountingStore { store: &one.harness.store, headers: Cell::new(0) };
+    let fixture = busy_log();
+    let counting = ReadCountingStore { store: &fixture.harness.store, headers: Cell::new(0) };
     let info = counting.logs().remove(0);
-    PartitionLog::recover(&info, &counting, &one.config).expect("readable");
-    assert!(counting.headers.get() < 8, "{} of {} headers", counting.headers.get(), one.batches().len());
+    PartitionLog::recover(&info, &counting, &fixture.config).expect("readable");
+    assert!(counting.headers.get() < 8, "{} of {} headers", counting.headers.get(), fixture.batches().len());
 }
 
 #[test]
 fn any_prefix_of_the_writes_is_a_log() {
-    let mut one = busy_log();
-    one.truncate(30);
-    one.fill(9, 3);
-    one.trim(12);
-    let total = one.harness.store.ops().len();
+    let mut fixture = busy_log();
+    fixture.truncate(30);
+    fixture.append_plain(9, 3);
+    fixture.trim(12);
+    let total = fixture.harness.store.ops().len();
     for ops in 1..=total {
-        let mut lost = one.clone();
+        let mut lost = fixture.clone();
         lost.power_loss_after(ops);
-        let mut fresh = MemoryStore::replayed(&one.harness.store.ops()[..ops]);
+        let mut fresh = MemoryStore::from_ops(&fixture.harness.store.ops()[..ops]);
         for key in fresh.meta_keys("log/") {
             fresh.write(StorageOp::DeleteMeta { key });
         }
-        let from_headers = crate::log::testing::recover(&fresh, &one.config);
+        let from_headers = crate::log::testing::recover(&fresh, &fixture.config);
         assert_eq!(lost.log.epochs, from_headers.epochs, "after {ops} writes");
         assert_eq!(lost.log.end_offset, from_headers.end_offset);
         let ends = |log: &PartitionLog| log.producers().map(|p| (p.producer_id, p.last_sequence)).collect::<Vec<_>>();
@@ -127,75 +127,75 @@ fn any_prefix_of_the_writes_is_a_log() {
 
 #[test]
 fn a_checkpoint_beyond_the_end_or_of_another_history_is_ignored() {
-    let mut one = TestLog::new();
-    one.append(1, idempotent_batch(4, 0, 0, 5)).expect("appended");
-    one.harness.step(|cx| one.log.checkpoint(cx));
-    let key = one.harness.store.meta_keys("log/7/checkpoint/").remove(0);
-    let value = one.harness.store.meta(&key).expect("written");
-    one.truncate(0);
-    assert_eq!(one.harness.store.meta_keys("log/7/checkpoint/"), [""; 0], "it goes before the log is cut");
-    one.harness.store.write(StorageOp::PutMeta { key: key.clone(), value: value.clone() });
-    assert_eq!(one.recovered().producers().count(), 0, "beyond the end");
-    one.fill(2, 5);
-    assert_same(&one.recovered(), &one.log);
-    one.fill(2, 2);
-    assert_same(&one.recovered(), &one.log);
+    let mut fixture = TestLog::new();
+    fixture.append(1, idempotent_batch(4, 0, 0, 5)).expect("appended");
+    fixture.harness.step(|cx| fixture.log.checkpoint(cx));
+    let key = fixture.harness.store.meta_keys("log/7/checkpoint/").remove(0);
+    let value = fixture.harness.store.meta(&key).expect("written");
+    fixture.truncate(0);
+    assert_eq!(fixture.harness.store.meta_keys("log/7/checkpoint/"), [""; 0], "it goes before the log is cut");
+    fixture.harness.store.write(StorageOp::PutMeta { key: key.clone(), value: value.clone() });
+    assert_eq!(fixture.recovered().producers().count(), 0, "beyond the end");
+    fixture.append_plain(2, 5);
+    assert_same(&fixture.recovered(), &fixture.log);
+    fixture.append_plain(2, 2);
+    assert_same(&fixture.recovered(), &fixture.log);
     let torn = value.slice(..value.len() - 3);
-    one.harness.store.write(StorageOp::PutMeta { key, value: torn });
-    assert_same(&one.recovered(), &one.log);
+    fixture.harness.store.write(StorageOp::PutMeta { key, value: torn });
+    assert_same(&fixture.recovered(), &fixture.log);
 }
 
 #[test]
 fn epochs_are_cut_to_the_log_that_is_left() {
-    let mut one = TestLog::new();
-    one.fill(1, 3);
-    let ops = one.harness.store.ops().len();
-    one.fill(4, 3);
-    assert_eq!(one.harness.store.ops().len(), ops + 2, "the epoch, then the batch");
-    one.power_loss_after(ops + 1);
-    assert_eq!((one.log.end_offset(), one.log.last_epoch()), (3, Some(1)));
+    let mut fixture = TestLog::new();
+    fixture.append_plain(1, 3);
+    let ops = fixture.harness.store.ops().len();
+    fixture.append_plain(4, 3);
+    assert_eq!(fixture.harness.store.ops().len(), ops + 2, "the epoch, then the batch");
+    fixture.power_loss_after(ops + 1);
+    assert_eq!((fixture.log.end_offset(), fixture.log.last_epoch()), (3, Some(1)));
 }
 
 #[test]
 fn a_checkpoint_does_not_bring_back_epochs_without_records() {
-    let mut one = TestLog::new();
-    one.fill(1, 3);
-    one.harness.step(|cx| one.log.begin_epoch(cx, 4));
-    one.power_loss_after(one.harness.store.ops().len());
-    assert_eq!(one.log.last_epoch(), Some(1), "nothing was written in the other one");
-    one.fill(1, 1);
-    one.harness.step(|cx| one.log.checkpoint(cx));
-    assert_same(&one.recovered(), &one.log);
-    assert_eq!(one.log.last_epoch(), Some(1));
+    let mut fixture = TestLog::new();
+    fixture.append_plain(1, 3);
+    fixture.harness.step(|cx| fixture.log.begin_epoch(cx, 4));
+    fixture.power_loss_after(fixture.harness.store.ops().len());
+    assert_eq!(fixture.log.last_epoch(), Some(1), "nothing was written in the other one");
+    fixture.append_plain(1, 1);
+    fixture.harness.step(|cx| fixture.log.checkpoint(cx));
+    assert_same(&fixture.recovered(), &fixture.log);
+    assert_eq!(fixture.log.last_epoch(), Some(1));
 }
 
 #[test]
 fn a_clean_shutdown_writes_a_checkpoint_only_after_changes() {
-    let mut one = TestLog::new();
-    let ops = one.harness.store.ops().len();
-    one.harness.step(|cx| one.log.checkpoint(cx));
-    assert_eq!(one.harness.store.ops().len(), ops);
-    one.fill(1, 1);
-    one.harness.step(|cx| one.log.checkpoint(cx));
-    one.harness.step(|cx| one.log.checkpoint(cx));
-    assert_eq!(one.log.checkpoints, [1]);
-    let recovered = one.recovered();
+    let mut fixture = TestLog::new();
+    let ops = fixture.harness.store.ops().len();
+    fixture.harness.step(|cx| fixture.log.checkpoint(cx));
+    assert_eq!(fixture.harness.store.ops().len(), ops);
+    fixture.append_plain(1, 1);
+    fixture.harness.step(|cx| fixture.log.checkpoint(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint(cx));
+    assert_eq!(fixture.log.checkpoints, [1]);
+    let recovered = fixture.recovered();
     assert_eq!(recovered.bytes_since_checkpoint, 0);
-    assert_same(&recovered, &one.log);
+    assert_same(&recovered, &fixture.log);
 }
 
 #[test]
 fn a_truncation_below_all_checkpoints_rebuilds_from_the_headers() {
-    let mut one = busy_log();
-    let end = one.log.checkpoints[0] - 3;
-    one.truncate(end);
-    assert_eq!(one.log.checkpoints, [0_i64; 0]);
-    let mut fresh = one.clone();
+    let mut fixture = busy_log();
+    let end = fixture.log.checkpoints[0] - 3;
+    fixture.truncate(end);
+    assert_eq!(fixture.log.checkpoints, [0_i64; 0]);
+    let mut fresh = fixture.clone();
     for key in fresh.harness.store.meta_keys("log/") {
         fresh.harness.store.write(StorageOp::DeleteMeta { key });
     }
-    assert_eq!(fresh.recovered().producers, one.log.producers);
-    assert_eq!(fresh.recovered().epochs, one.log.epochs);
-    assert_eq!(one.harness.store.logs()[0].log, LOG);
-    one.append(9, plain_batch(1)).expect("appended");
+    assert_eq!(fresh.recovered().producers, fixture.log.producers);
+    assert_eq!(fresh.recovered().epochs, fixture.log.epochs);
+    assert_eq!(fixture.harness.store.logs()[0].log, LOG);
+    fixture.append(9, plain_batch(1)).expect("appended");
 }

@@ -11,7 +11,7 @@ use crate::observe::EventKind;
 impl PartitionLog {
     /// Raises the log start offset (DeleteRecords, or the leader's log start offset), at most to the log end offset.
     /// Returns whether it changed.
-    pub fn trim(&mut self, cx: &mut Ctx<'_>, start_offset: i64) -> bool {
+    pub fn advance_start_offset(&mut self, cx: &mut Ctx<'_>, start_offset: i64) -> bool {
         let start_offset = start_offset.min(self.end_offset);
         if start_offset <= self.start_offset {
             return false;
@@ -55,7 +55,7 @@ impl PartitionLog {
             self.write_checkpoint(cx);
         }
         let start_offset = self.segments.list()[due].base_offset;
-        self.trim(cx, start_offset).then_some(start_offset)
+        self.advance_start_offset(cx, start_offset).then_some(start_offset)
     }
 
     /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
@@ -86,10 +86,10 @@ impl PartitionLog {
             let too_old = retention_ms
                 .zip(segment.retention_timestamp())
                 .is_some_and(|(limit, timestamp)| wall_ms.saturating_sub(timestamp) > limit);
-            let too_much = excess >= segment.size_bytes && excess > 0;
+            let too_large = excess >= segment.size_bytes && excess > 0;
             // Compaction can leave an empty segment, which is deleted like any other.
             let is_unwritten = segment.size_bytes == 0 && index + 1 == segments.len();
-            if is_unwritten || end_offset > high_watermark || !(too_old || too_much) {
+            if is_unwritten || end_offset > high_watermark || !(too_old || too_large) {
                 return index;
             }
             excess = excess.saturating_sub(segment.size_bytes);

@@ -1,4 +1,4 @@
-//! How the log's beginning moves.
+//! Tests how retention and DeleteRecords raise the log start offset.
 
 use super::*;
 use crate::config::TopicConfig;
@@ -8,103 +8,107 @@ use crate::log::testing::{NOW_MS, TestLog, batch_at_times, idempotent_batch, pla
 /// A log with a segment for each batch of one record, a second apart.
 fn one_batch_per_segment(config: TopicConfig, batches: i64) -> TestLog {
     let size = u64::try_from(plain_batch(1).size()).expect("small");
-    let mut one = TestLog::with_config(TopicConfig { segment_bytes: size, ..config });
+    let mut fixture = TestLog::with_config(TopicConfig { segment_bytes: size, ..config });
     for i in 0..batches {
-        one.append(1, batch_at_times(&[NOW_MS + i * 1_000])).expect("appended");
+        fixture.append(1, batch_at_times(&[NOW_MS + i * 1_000])).expect("appended");
     }
-    one
+    fixture
 }
 
-fn apply_retention(one: &mut TestLog, high_watermark: i64) -> Option<i64> {
-    let (log, config) = (&mut one.log, &one.config);
-    one.harness.step(|cx| log.apply_retention(cx, high_watermark, config))
+fn apply_retention(fixture: &mut TestLog, high_watermark: i64) -> Option<i64> {
+    let (log, config) = (&mut fixture.log, &fixture.config);
+    fixture.harness.step(|cx| log.apply_retention(cx, high_watermark, config))
 }
 
 #[test]
 fn old_segments_are_deleted_completely_and_only_below_the_high_watermark() {
-    let mut one = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 5);
-    one.harness.advance(12_500);
-    assert_eq!(apply_retention(&mut one, 2), Some(2), "offsets 0 to 2 are due, and the high watermark is 2");
-    assert_eq!(apply_retention(&mut one, 2), None);
-    one.harness.take_effects();
-    assert_eq!(apply_retention(&mut one, 5), Some(3));
-    assert_eq!((one.log.start_offset(), one.batches().len()), (3, 2));
-    assert_eq!(one.log.epoch_at(3), Some(1));
-    let is_emitted = one.harness.take_effects().into_iter().any(
+    let mut fixture = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 5);
+    fixture.harness.advance(12_500);
+    assert_eq!(apply_retention(&mut fixture, 2), Some(2), "offsets 0 to 2 are due, and the high watermark is 2");
+    assert_eq!(apply_retention(&mut fixture, 2), None);
+    fixture.harness.take_effects();
+    assert_eq!(apply_retention(&mut fixture, 5), Some(3));
+    assert_eq!((fixture.log.start_offset(), fixture.batches().len()), (3, 2));
+    assert_eq!(fixture.log.epoch_at(3), Some(1));
+    let is_emitted = fixture.harness.take_effects().into_iter().any(
         |effect| matches!(effect, Effect::Emit(event) if matches!(event.kind, EventKind::LogStartMoved { to: 3, .. })),
     );
     assert!(is_emitted);
 }
 
 #[test]
-fn the_active_segment_goes_only_if_it_is_due_and_leaves_a_new_one() {
-    let mut one = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 2);
-    one.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
-    one.harness.advance(60_000);
-    assert_eq!(apply_retention(&mut one, 3), Some(3));
-    assert_eq!((one.log.size_bytes(), one.log.segments.list().len()), (0, 1));
-    assert_eq!(apply_retention(&mut one, 3), None);
-    assert_eq!(one.recovered().producers, one.log.producers, "producers outlive their batches");
-    let again = one.append(1, idempotent_batch(4, 0, 0, 1)).expect("a duplicate");
+fn the_active_segment_is_deleted_only_if_due_and_a_new_one_rolls() {
+    let mut fixture = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 2);
+    fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
+    fixture.harness.advance(60_000);
+    assert_eq!(apply_retention(&mut fixture, 3), Some(3));
+    assert_eq!((fixture.log.size_bytes(), fixture.log.segments.list().len()), (0, 1));
+    assert_eq!(apply_retention(&mut fixture, 3), None);
+    assert_eq!(fixture.recovered().producers, fixture.log.producers, "producers outlive their batches");
+    let again = fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("a duplicate");
     assert!(again.is_duplicate);
-    one.fill(2, 1);
-    assert_eq!(one.recovered().end_offset(), 4);
+    fixture.append_plain(2, 1);
+    assert_eq!(fixture.recovered().end_offset(), 4);
 }
 
 #[test]
 fn a_segment_that_compaction_has_emptied_does_not_keep_what_follows_it() {
-    let mut one = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 3);
-    one.log.segments.apply_compaction(&std::collections::BTreeMap::new(), 1);
-    assert_eq!(one.log.segments.list()[0].size_bytes, 0);
-    one.harness.advance(11_500);
-    assert_eq!(apply_retention(&mut one, 3), Some(2));
+    let mut fixture = one_batch_per_segment(TopicConfig { retention_ms: Some(10_000), ..TopicConfig::default() }, 3);
+    fixture.log.segments.apply_compaction(&std::collections::BTreeMap::new(), 1);
+    assert_eq!(fixture.log.segments.list()[0].size_bytes, 0);
+    fixture.harness.advance(11_500);
+    assert_eq!(apply_retention(&mut fixture, 3), Some(2));
 }
 
 #[test]
 fn retention_by_size_deletes_the_oldest_segments() {
     let size = u64::try_from(plain_batch(1).size()).expect("small");
     let config = TopicConfig { retention_ms: None, retention_bytes: Some(2 * size + 1), ..TopicConfig::default() };
-    let mut one = one_batch_per_segment(config, 5);
-    assert_eq!(apply_retention(&mut one, 5), Some(2), "three are left, because two would be less than is to be kept");
-    assert_eq!(one.log.size_bytes(), 3 * size);
-    one.config.retention_bytes = Some(0);
-    one.config.cleanup_delete = false;
-    assert_eq!(apply_retention(&mut one, 5), None, "compacted topics keep everything");
-    one.config.cleanup_delete = true;
-    assert_eq!(apply_retention(&mut one, 5), Some(5));
+    let mut fixture = one_batch_per_segment(config, 5);
+    assert_eq!(
+        apply_retention(&mut fixture, 5),
+        Some(2),
+        "three are left, because two would be less than is to be kept"
+    );
+    assert_eq!(fixture.log.size_bytes(), 3 * size);
+    fixture.config.retention_bytes = Some(0);
+    fixture.config.cleanup_delete = false;
+    assert_eq!(apply_retention(&mut fixture, 5), None, "compacted topics keep everything");
+    fixture.config.cleanup_delete = true;
+    assert_eq!(apply_retention(&mut fixture, 5), Some(5));
 }
 
 #[test]
 fn records_without_a_time_count_from_when_they_were_written() {
-    let mut one = TestLog::with_config(TopicConfig { retention_ms: Some(1_000), ..TopicConfig::default() });
-    one.append(1, batch_at_times(&[-1])).expect("appended");
-    one.harness.advance(1_000);
-    assert_eq!(apply_retention(&mut one, 1), None);
-    one.harness.advance(1);
-    assert_eq!(apply_retention(&mut one, 1), Some(1));
+    let mut fixture = TestLog::with_config(TopicConfig { retention_ms: Some(1_000), ..TopicConfig::default() });
+    fixture.append(1, batch_at_times(&[-1])).expect("appended");
+    fixture.harness.advance(1_000);
+    assert_eq!(apply_retention(&mut fixture, 1), None);
+    fixture.harness.advance(1);
+    assert_eq!(apply_retention(&mut fixture, 1), Some(1));
 }
 
 #[test]
 fn deleting_records_moves_the_start_within_a_batch_and_never_back() {
-    let mut one = TestLog::new();
-    one.fill(1, 5);
-    one.fill(2, 5);
-    assert!(one.trim(3));
-    assert!(!one.trim(2) && !one.trim(3));
-    assert_eq!((one.log.start_offset(), one.batches().len(), one.log.epoch_at(3)), (3, 2, Some(1)));
-    assert!(one.log.persisted_end() >= 3);
-    assert!(one.trim(99), "no further than the end");
-    assert_eq!((one.log.start_offset(), one.log.end_offset(), one.log.last_epoch()), (10, 10, Some(2)));
-    assert_eq!(one.recovered().epochs, one.log.epochs);
+    let mut fixture = TestLog::new();
+    fixture.append_plain(1, 5);
+    fixture.append_plain(2, 5);
+    assert!(fixture.trim(3));
+    assert!(!fixture.trim(2) && !fixture.trim(3));
+    assert_eq!((fixture.log.start_offset(), fixture.batches().len(), fixture.log.epoch_at(3)), (3, 2, Some(1)));
+    assert!(fixture.log.persisted_end() >= 3);
+    assert!(fixture.trim(99), "no further than the end");
+    assert_eq!((fixture.log.start_offset(), fixture.log.end_offset(), fixture.log.last_epoch()), (10, 10, Some(2)));
+    assert_eq!(fixture.recovered().epochs, fixture.log.epochs);
 }
 
 #[test]
-fn settled_transactions_are_forgotten() {
-    let mut one = TestLog::new();
-    one.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
-    one.append_internal(1, vec![crate::log::testing::marker(5, 0, true)]).expect("appended");
-    apply_retention(&mut one, 1);
-    assert!(!one.log.producers.transactions.is_empty(), "the marker is not replicated");
-    apply_retention(&mut one, 2);
-    assert!(one.log.producers.transactions.is_empty());
+fn completed_transactions_are_dropped() {
+    let mut fixture = TestLog::new();
+    fixture.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
+    fixture.append_internal(1, vec![crate::log::testing::marker(5, 0, true)]).expect("appended");
+    apply_retention(&mut fixture, 1);
+    assert!(!fixture.log.producers.transactions.is_empty(), "the marker is not replicated");
+    apply_retention(&mut fixture, 2);
+    assert!(fixture.log.producers.transactions.is_empty());
 }

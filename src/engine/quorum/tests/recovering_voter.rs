@@ -1,7 +1,7 @@
 //! Tests voters whose disks have lost data.
 
 use super::world::{World, id};
-use crate::data_loss::{LogLoss, StoreLosses};
+use crate::data_loss::{LostLogRange, StoreDataLoss};
 use crate::io::{LogStore, StorageOp};
 use crate::observe::EventKind;
 use crate::quorum::{STATE_KEY, VoteRejection};
@@ -12,7 +12,7 @@ use kafkarium_protocol::peer::{PeerRequest, VoteRequest};
 
 const SECOND: u64 = 1_000;
 
-fn with_leader(voters: i32) -> (World, BrokerId) {
+fn world_with_leader(voters: i32) -> (World, BrokerId) {
     let mut world = World::started(3, voters, 0);
     world.run_until(SECOND, "a leader is elected", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
@@ -23,19 +23,19 @@ fn with_leader(voters: i32) -> (World, BrokerId) {
     (world, leader)
 }
 
-/// Changes a store as if its journal was damaged: the log ends earlier, with a note.
-fn damage(world: &mut World, broker: BrokerId, left: i64) {
+/// Changes a store as if its journal was damaged: the log ends earlier, with a loss marker.
+fn damage_log(world: &mut World, broker: BrokerId, left: i64) {
     let store = world.store_mut(broker);
     store.write(StorageOp::Truncate { log: LogId::METADATA, end_offset: left });
     store.write(StorageOp::DeleteMeta { key: STATE_KEY.to_owned() });
-    let loss = LogLoss { from: left, until: None, is_certain: true, reason: "a bad byte".to_owned() };
+    let loss = LostLogRange { from: left, until: None, is_certain: true, reason: "a bad byte".to_owned() };
     let partitions = [(PartitionId::METADATA, loss)].into();
-    let losses = StoreLosses { partitions, values: Some("a bad byte".to_owned()), everything: None };
+    let losses = StoreDataLoss { partitions, values: Some("a bad byte".to_owned()), everything: None };
     losses.to_ops().into_iter().for_each(|op| store.write(op));
 }
 
-fn losses(world: &World, broker: BrokerId) -> StoreLosses {
-    StoreLosses::read(world.store(broker))
+fn losses(world: &World, broker: BrokerId) -> StoreDataLoss {
+    StoreDataLoss::read(world.store(broker))
 }
 
 fn kill_all(world: &mut World) {
@@ -44,10 +44,10 @@ fn kill_all(world: &mut World) {
 
 #[test]
 fn after_all_were_killed_the_damaged_last_leader_catches_up_before_it_votes() {
-    let (mut world, leader) = with_leader(3);
+    let (mut world, leader) = world_with_leader(3);
     let end = world.quorum(leader).log_end();
     kill_all(&mut world);
-    damage(&mut world, leader, 2);
+    damage_log(&mut world, leader, 2);
     world.start_all();
     assert!(world.quorum(leader).is_recovering());
     world.run_until(3 * SECOND, "another leads", |world| world.leader().is_some());
@@ -58,22 +58,22 @@ fn after_all_were_killed_the_damaged_last_leader_catches_up_before_it_votes() {
 
 #[test]
 fn a_recovering_voter_waits_for_all_other_voters() {
-    let (mut world, leader) = with_leader(3);
+    let (mut world, leader) = world_with_leader(3);
     kill_all(&mut world);
-    damage(&mut world, leader, 2);
+    damage_log(&mut world, leader, 2);
     let other = world.ids().into_iter().find(|broker| *broker != leader).expect("there are three");
     world.start(leader);
     world.start(other);
     world.advance(60 * SECOND);
-    assert_eq!(world.leader(), None, "who is not there may have what was committed");
+    assert_eq!(world.leader(), None, "an absent voter may have committed records");
     world.start_all();
-    world.run_until(3 * SECOND, "somebody leads", |world| world.leader().is_some());
+    world.run_until(3 * SECOND, "a leader is elected", |world| world.leader().is_some());
     assert_ne!(world.leader(), Some(leader));
 }
 
 /// The last records are on the disks of the leader and of one other voter, which then loses them; the third never had them. All were killed.
-fn with_lost_records() -> (World, [BrokerId; 3]) {
-    let (mut world, leader) = with_leader(3);
+fn world_with_lost_records() -> (World, [BrokerId; 3]) {
+    let (mut world, leader) = world_with_leader(3);
     let others: Vec<BrokerId> = world.ids().into_iter().filter(|broker| *broker != leader).collect();
     let (damaged, lagging) = (others[0], others[1]);
     world.isolate(lagging);
@@ -84,28 +84,28 @@ fn with_lost_records() -> (World, [BrokerId; 3]) {
     world.run_until(SECOND, "they are committed", |world| world.quorum(leader).high_watermark() > end);
     kill_all(&mut world);
     world.heal();
-    damage(&mut world, damaged, end);
+    damage_log(&mut world, damaged, end);
     (world, [leader, damaged, lagging])
 }
 
 #[test]
 fn a_recovering_voter_elects_no_candidate_that_is_behind_another_voter() {
-    let (mut world, [leader, damaged, lagging]) = with_lost_records();
+    let (mut world, [leader, damaged, lagging]) = world_with_lost_records();
     // No intact voter can win without it, and it receives requests of both.
     world.cut_links.extend([(leader, lagging), (damaged, leader)]);
     world.start_all();
     world.advance(60 * SECOND);
-    assert_eq!(world.leader(), None, "who has everything does not hear that it is elected");
+    assert_eq!(world.leader(), None, "the voter with all records does not learn that it is elected");
     assert!(world.quorum(damaged).is_recovering());
     world.heal();
-    world.run_until(10 * SECOND, "somebody leads", |world| world.leader().is_some());
+    world.run_until(10 * SECOND, "a leader is elected", |world| world.leader().is_some());
     assert_eq!(world.leader(), Some(leader));
     world.run_until(SECOND, "it has caught up", |world| !world.quorum(damaged).is_recovering());
 }
 
 #[test]
 fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
-    let (mut world, [leader, damaged, lagging]) = with_lost_records();
+    let (mut world, [leader, damaged, lagging]) = world_with_lost_records();
     world.start(damaged);
     let vote = |world: &World, candidate: BrokerId, epoch: i32, end: i64| {
         PeerRequest::Vote(VoteRequest {
@@ -122,9 +122,13 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
     let rejection = |world: &mut World, candidate, epoch, end| {
         let request = vote(world, candidate, epoch, end);
         world.request_as_peer(damaged, candidate, request);
-        world.quorum(damaged).snapshot().vote_decisions.last().expect("it was asked").rejection
+        world.quorum(damaged).snapshot().vote_decisions.last().expect("a vote was requested").rejection
     };
-    assert_eq!(rejection(&mut world, leader, epoch, 100), Some(VoteRejection::Recovering), "nobody has had a turn");
+    assert_eq!(
+        rejection(&mut world, leader, epoch, 100),
+        Some(VoteRejection::Recovering),
+        "no voter was a candidate yet"
+    );
     assert_eq!(rejection(&mut world, lagging, epoch, 90), Some(VoteRejection::Recovering));
     world.advance(10 * SECOND);
     assert_eq!(
@@ -138,10 +142,10 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
 
 #[test]
 fn when_most_voters_are_damaged_the_intact_one_leads_in_the_end() {
-    let (mut world, leader) = with_leader(3);
+    let (mut world, leader) = world_with_leader(3);
     kill_all(&mut world);
     for broker in world.ids().into_iter().filter(|broker| *broker != leader) {
-        damage(&mut world, broker, 2);
+        damage_log(&mut world, broker, 2);
     }
     world.start_all();
     world.run_until(60 * SECOND, "somebody leads", |world| world.leader().is_some());
@@ -155,7 +159,7 @@ fn when_most_voters_are_damaged_the_intact_one_leads_in_the_end() {
 fn recovering_voters_and_one_intact_voter_elect_the_longest_log() {
     let roles = (1..=3).flat_map(|intact| (1..=3).map(move |longest| (3, id(intact), id(longest))));
     for (voters, intact, longest) in roles.chain([(5, id(3), id(2))]) {
-        let (mut world, _) = with_leader(voters);
+        let (mut world, _) = world_with_leader(voters);
         kill_all(&mut world);
         let end = world.nodes[&longest].synced_end;
         for (broker, node) in world.nodes.iter_mut() {
@@ -164,7 +168,7 @@ fn recovering_voters_and_one_intact_voter_elect_the_longest_log() {
             }
             if *broker != intact {
                 // The stored election stays, with its leader.
-                let losses = StoreLosses { values: Some("a short file".to_owned()), ..StoreLosses::default() };
+                let losses = StoreDataLoss { values: Some("a short file".to_owned()), ..StoreDataLoss::default() };
                 losses.to_ops().into_iter().for_each(|op| node.harness.store.write(op));
             }
         }
@@ -176,9 +180,9 @@ fn recovering_voters_and_one_intact_voter_elect_the_longest_log() {
 
 #[test]
 fn recovery_ends_only_when_its_end_is_synced() {
-    let (mut world, leader) = with_leader(3);
+    let (mut world, leader) = world_with_leader(3);
     kill_all(&mut world);
-    damage(&mut world, leader, 2);
+    damage_log(&mut world, leader, 2);
     world.start_all();
     world.run_until(5 * SECOND, "it has caught up", |world| !world.quorum(leader).is_recovering());
     world.power_loss_of_all_unsynced(leader);
@@ -194,7 +198,7 @@ fn a_single_damaged_voter_leads_at_once_and_reports_the_loss() {
     // The checks must not expect its log.
     world.fixture.committed.clear();
     world.node(id(1)).events.clear();
-    damage(&mut world, id(1), 0);
+    damage_log(&mut world, id(1), 0);
     world.start(id(1));
     let is_reported = world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
     world.run_until(20, "it leads again", |world| world.quorum(id(1)).is_leader());
@@ -204,7 +208,7 @@ fn a_single_damaged_voter_leads_at_once_and_reports_the_loss() {
 
 #[test]
 fn votes_and_snapshots_that_cannot_be_decoded_are_fetched_again() {
-    let (mut world, leader) = with_leader(3);
+    let (mut world, leader) = world_with_leader(3);
     kill_all(&mut world);
     let store: &mut MemoryStore = world.store_mut(leader);
     store.write(StorageOp::PutMeta { key: STATE_KEY.to_owned(), value: Bytes::from_static(b"{") });

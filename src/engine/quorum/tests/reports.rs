@@ -12,7 +12,7 @@ fn snapshot(world: &World, broker: BrokerId) -> QuorumSnapshot {
     world.quorum(broker).snapshot()
 }
 
-fn with_leader() -> (World, BrokerId, Vec<BrokerId>) {
+fn world_with_leader() -> (World, BrokerId, Vec<BrokerId>) {
     let mut world = World::started(3, 3, 0);
     world.run_until(1_000, "a leader is elected", |world| world.leader().is_some());
     world.advance(300);
@@ -23,7 +23,7 @@ fn with_leader() -> (World, BrokerId, Vec<BrokerId>) {
 
 #[test]
 fn a_voter_reports_why_it_rejects_a_vote() {
-    let (mut world, leader, others) = with_leader();
+    let (mut world, leader, others) = world_with_leader();
     let (voter, requester) = (others[0], others[1]);
     let (epoch, log_end) = (world.quorum(leader).epoch(), world.quorum(voter).log_end());
     let base = VoteRequest {
@@ -37,7 +37,7 @@ fn a_voter_reports_why_it_rejects_a_vote() {
     };
     let mut reason = |from: BrokerId, request: VoteRequest| {
         world.request_as_peer(voter, from, PeerRequest::Vote(request));
-        snapshot(&world, voter).vote_decisions.last().expect("it was asked").rejection
+        snapshot(&world, voter).vote_decisions.last().expect("a vote was requested").rejection
     };
     assert_eq!(reason(requester, base.clone()), Some(VoteRejection::HasLeader(leader)));
     let other_disk = Some(DirectoryId(Uuid::from_u128(99)));
@@ -60,7 +60,7 @@ fn a_voter_reports_why_it_rejects_a_vote() {
 
 #[test]
 fn every_role_reports_its_timer_and_requests() {
-    let (mut world, leader, others) = with_leader();
+    let (mut world, leader, others) = world_with_leader();
     assert_eq!(snapshot(&world, leader).timer.expect("others may fall silent").reason, "a majority is silent");
     let report = snapshot(&world, others[0]);
     assert_eq!(report.timer.expect("it may miss its leader").reason, "fetch timeout");
@@ -80,7 +80,7 @@ fn every_role_reports_its_timer_and_requests() {
 
 #[test]
 fn a_leader_reports_appended_records_and_others_committed_ones() {
-    let (mut world, leader, others) = with_leader();
+    let (mut world, leader, others) = world_with_leader();
     let first = snapshot(&world, leader).recent_records.first().cloned().expect("it wrote that it leads");
     assert!(matches!(*first.record, MetadataRecord::LeaderChange { .. }));
     world.isolate(leader);

@@ -1,12 +1,12 @@
 //! Tests random runs with crashes, power losses, cut links, lost messages and slow disks: first for safety, then,
 //! without faults, for liveness.
 
-use super::world::{Process, World};
+use super::world::{QuorumProcess, World};
 use crate::prng::Prng;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// Each seed omits some classes of faults, so that rare combinations occur.
-struct Swarm {
+struct SwarmConfig {
     crashes: bool,
     cuts: bool,
     one_way: bool,
@@ -23,7 +23,7 @@ struct Swarm {
 fn run_seed(seed: u64) -> World {
     let mut rng = Prng::new(seed);
     let mut flip = || rng.chance(1, 2);
-    let swarm = Swarm {
+    let swarm = SwarmConfig {
         crashes: flip(),
         cuts: flip(),
         one_way: flip(),
@@ -34,7 +34,7 @@ fn run_seed(seed: u64) -> World {
         skips_pre_votes: flip(),
         small_fetches: flip(),
     };
-    let voters = [1, 2, 3, 3, 3, 5][usize::try_from(rng.below(6)).expect("an index")];
+    let voters = [1, 2, 3, 3, 3, 5][usize::try_from(rng.next_below(6)).expect("an index")];
     let mut world = World::new(seed, voters, i32::from(rng.chance(1, 3)));
     if swarm.snapshots {
         world.config.metadata_snapshot_bytes = 600;
@@ -64,12 +64,12 @@ fn is_leader(world: &World, id: BrokerId) -> bool {
     world.nodes[&id].process.as_ref().is_some_and(|process| process.quorum.is_leader())
 }
 
-fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
+fn inject_fault(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
     let ids = world.ids();
-    let a = *rng.pick(&ids).expect("there are brokers");
-    let b = *rng.pick(&ids).expect("there are brokers");
+    let a = *rng.choose(&ids).expect("there are brokers");
+    let b = *rng.choose(&ids).expect("there are brokers");
     let is_up = world.is_up(a);
-    match rng.below(9) {
+    match rng.next_below(9) {
         0 if swarm.crashes && is_up => world.power_loss(a),
         1 if swarm.crashes && is_up => world.kill(a),
         2 | 3 if !is_up => world.start(a),
@@ -81,7 +81,7 @@ fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
         }
         5 if swarm.cuts => world.isolate(a),
         6 => world.heal(),
-        7 if swarm.loss => world.latency().loss_percent = rng.below(30),
+        7 if swarm.loss => world.latency().loss_percent = rng.next_below(30),
         8 if swarm.slow_disks => world.latency().persist_us = rng.range(100, 40_000),
         _ if swarm.wipes => wipe_if_safe(world, a),
         _ => {}
@@ -90,10 +90,10 @@ fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
 
 /// Two voters that cannot reach each other start elections at once. A voter whose vote is being written, or was just
 /// written, loses power and restarts.
-fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
+fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
     let mut ids = world.ids();
     rng.shuffle(&mut ids);
-    let can_be_candidate = |process: &Process| process.quorum.is_voter() && !process.quorum.is_leader();
+    let can_be_candidate = |process: &QuorumProcess| process.quorum.is_voter() && !process.quorum.is_leader();
     let can = |id: &&BrokerId| world.nodes[*id].process.as_ref().is_some_and(can_be_candidate);
     let candidates: Vec<BrokerId> = ids.iter().filter(can).take(2).copied().collect();
     let [a, b] = candidates[..] else { return };
@@ -112,7 +112,7 @@ fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
         start_election(world, b);
     }
     ids.retain(|id| *id != b && *id != a);
-    for victim in ids.into_iter().take(usize::try_from(rng.below(3)).expect("a count")) {
+    for victim in ids.into_iter().take(usize::try_from(rng.next_below(3)).expect("a count")) {
         world.advance(rng.range(0, 5));
         if rng.chance(1, 2) {
             // It does not learn of the new leader.
@@ -136,11 +136,11 @@ fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
 fn wipe_if_safe(world: &mut World, id: BrokerId) {
     let is_intact = |other: BrokerId| {
         let Some(process) = &world.nodes[&other].process else { return false };
-        let end = process.quorum.voters.last_change().unwrap_or(0);
-        let has_it = |(voter, directory): (&BrokerId, &DirectoryId)| {
+        let end = process.quorum.voters.last_change_offset().unwrap_or(0);
+        let has_voter = |(voter, directory): (&BrokerId, &DirectoryId)| {
             world.nodes[voter].directory == *directory && world.nodes[voter].synced_end > end
         };
-        process.quorum.voters().len() >= 3 && process.quorum.voters().iter().all(has_it)
+        process.quorum.voters().len() >= 3 && process.quorum.voters().iter().all(has_voter)
     };
     if world.ids().into_iter().all(is_intact) && world.quorum(id).is_voter() {
         world.power_loss(id);
@@ -160,7 +160,7 @@ fn heal_and_check(world: &mut World) {
     let leader = world.leader().expect("it was just there");
     assert!(world.write(leader));
     let end = world.quorum(leader).log_end();
-    world.run_until(5_000, "everybody commits and votes", |world| {
+    world.run_until(5_000, "all brokers commit and vote", |world| {
         world.ids().iter().all(|id| world.quorum(*id).high_watermark() >= end)
             && world.quorum(leader).voters().iter().all(|(id, directory)| world.nodes[id].directory == *directory)
     });

@@ -13,14 +13,14 @@ use uuid::Uuid;
 
 const SECOND: u64 = 1_000;
 
-fn with_leader(voters: i32, observers: i32) -> (World, BrokerId) {
+fn world_with_leader(voters: i32, observers: i32) -> (World, BrokerId) {
     let mut world = World::started(3, voters, observers);
     world.run_until(SECOND, "a leader is elected", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
     (world, leader)
 }
 
-fn others(world: &World, leader: BrokerId) -> Vec<BrokerId> {
+fn other_brokers(world: &World, leader: BrokerId) -> Vec<BrokerId> {
     world.ids().into_iter().filter(|id| *id != leader).collect()
 }
 
@@ -30,8 +30,8 @@ fn write_and_commit(world: &mut World, leader: BrokerId) {
     world.run_until(SECOND, "it is committed", |world| world.quorum(leader).high_watermark() >= end);
 }
 
-fn has_event(world: &World, id: BrokerId, is_it: impl Fn(&EventKind) -> bool) -> bool {
-    world.events(id).any(is_it)
+fn has_event(world: &World, id: BrokerId, predicate: impl Fn(&EventKind) -> bool) -> bool {
+    world.events(id).any(predicate)
 }
 
 #[test]
@@ -58,19 +58,19 @@ fn three_fresh_brokers_have_a_leader_before_an_election_timeout_has_passed() {
 
 #[test]
 fn an_idle_quorum_holds_no_election_and_sends_few_messages() {
-    let (mut world, leader) = with_leader(3, 1);
+    let (mut world, leader) = world_with_leader(3, 1);
     world.advance(SECOND);
     let (epoch, steps) = (world.quorum(leader).epoch(), world.steps);
     world.advance(10 * SECOND);
     assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
-    assert!(world.steps - steps < 1_200, "{} steps in ten idle seconds of three who fetch", world.steps - steps);
+    assert!(world.steps - steps < 1_200, "{} steps in ten idle seconds with three fetchers", world.steps - steps);
 }
 
 #[test]
 fn a_flapping_link_does_not_depose_the_leader() {
-    let (mut world, leader) = with_leader(3, 0);
+    let (mut world, leader) = world_with_leader(3, 0);
     let epoch = world.quorum(leader).epoch();
-    let flapping = others(&world, leader)[0];
+    let flapping = other_brokers(&world, leader)[0];
     for _ in 0..10 {
         world.isolate(flapping);
         world.advance(900);
@@ -84,11 +84,11 @@ fn a_flapping_link_does_not_depose_the_leader() {
 
 #[test]
 fn a_link_cut_in_one_direction_does_not_depose_the_leader() {
-    for is_deaf in [true, false] {
-        let (mut world, leader) = with_leader(3, 0);
+    for cuts_inbound in [true, false] {
+        let (mut world, leader) = world_with_leader(3, 0);
         let epoch = world.quorum(leader).epoch();
-        let victim = others(&world, leader)[0];
-        world.cut_links.insert(if is_deaf { (leader, victim) } else { (victim, leader) });
+        let victim = other_brokers(&world, leader)[0];
+        world.cut_links.insert(if cuts_inbound { (leader, victim) } else { (victim, leader) });
         world.advance(5 * SECOND);
         assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
         world.heal();
@@ -98,7 +98,7 @@ fn a_link_cut_in_one_direction_does_not_depose_the_leader() {
 
 #[test]
 fn a_leader_cut_off_resigns_and_the_others_elect_another() {
-    let (mut world, old) = with_leader(3, 0);
+    let (mut world, old) = world_with_leader(3, 0);
     world.isolate(old);
     world.run_until(500, "it resigns", |world| world.role(old) == QuorumRole::Resigned);
     world.run_until(SECOND, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
@@ -111,7 +111,7 @@ fn a_leader_cut_off_resigns_and_the_others_elect_another() {
 
 #[test]
 fn a_leader_whose_process_ends_is_replaced_soon_after_the_fetch_timeout() {
-    let (mut world, old) = with_leader(3, 0);
+    let (mut world, old) = world_with_leader(3, 0);
     world.advance(SECOND);
     world.kill(old);
     world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
@@ -119,25 +119,27 @@ fn a_leader_whose_process_ends_is_replaced_soon_after_the_fetch_timeout() {
 
 #[test]
 fn observers_find_the_next_leader_while_the_last_one_is_unreachable() {
-    let (mut world, old) = with_leader(3, 12);
+    let (mut world, old) = world_with_leader(3, 12);
     world.advance(SECOND);
     world.kill(old);
     world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
     let new = world.leader();
     // One request to the dead voter may be pending. The next goes to another.
-    world.run_until(300, "all know it", |world| others(world, old).iter().all(|id| world.quorum(*id).leader() == new));
+    world.run_until(300, "all know it", |world| {
+        other_brokers(world, old).iter().all(|id| world.quorum(*id).leader() == new)
+    });
 }
 
 #[test]
 fn a_leader_that_stops_hands_over_at_once() {
-    let (mut world, old) = with_leader(3, 0);
+    let (mut world, old) = world_with_leader(3, 0);
     write_and_commit(&mut world, old);
     world.advance(200);
     world.step(old, |process, cx| process.quorum.resign(cx, &mut process.rpc));
     world.run_until(100, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
     world.advance(5 * SECOND);
-    assert!(world.leader() != Some(old), "whoever stops does not stand again");
-    assert!(world.quorum(old).leader().is_some(), "it goes on following");
+    assert!(world.leader() != Some(old), "a stopping broker is no candidate again");
+    assert!(world.quorum(old).leader().is_some(), "it continues to follow");
 }
 
 #[test]
@@ -164,7 +166,7 @@ fn a_split_vote_resolves() {
     }
 }
 
-fn vote(candidate: i32, voter_directory: Option<DirectoryId>, epoch: i32) -> PeerRequest {
+fn vote_request(candidate: i32, voter_directory: Option<DirectoryId>, epoch: i32) -> PeerRequest {
     PeerRequest::Vote(VoteRequest {
         epoch,
         candidate: id(candidate),
@@ -181,29 +183,33 @@ fn a_vote_is_synced_before_its_response_and_survives_a_crash() {
     let mut world = World::new(1, 3, 0);
     world.start(id(2));
     world.advance(20);
-    assert_eq!(world.request_as_peer(id(2), id(1), vote(1, None, 5)), None, "nothing is said before it is safe");
+    assert_eq!(
+        world.request_as_peer(id(2), id(1), vote_request(1, None, 5)),
+        None,
+        "no response before the vote is synced"
+    );
     world.power_loss_of_all_unsynced(id(2));
     world.start(id(2));
     assert_eq!(world.quorum(id(2)).epoch(), 0, "what was not synced was not promised");
     world.advance(20);
-    assert_eq!(world.request_as_peer(id(2), id(1), vote(1, None, 5)), None);
+    assert_eq!(world.request_as_peer(id(2), id(1), vote_request(1, None, 5)), None);
     world.advance(20);
     world.power_loss_of_all_unsynced(id(2));
     world.start(id(2));
     world.advance(20);
-    let Some(PeerResponse::Vote(refused)) = world.request_as_peer(id(2), id(3), vote(3, None, 5)) else {
-        panic!("an answer")
+    let Some(PeerResponse::Vote(refused)) = world.request_as_peer(id(2), id(3), vote_request(3, None, 5)) else {
+        panic!("a response")
     };
     assert!(!refused.vote_granted && refused.epoch == 5);
-    let Some(PeerResponse::Vote(again)) = world.request_as_peer(id(2), id(1), vote(1, None, 5)) else {
-        panic!("an answer")
+    let Some(PeerResponse::Vote(again)) = world.request_as_peer(id(2), id(1), vote_request(1, None, 5)) else {
+        panic!("a response")
     };
-    assert!(again.vote_granted, "the same candidate may ask again");
+    assert!(again.vote_granted, "the same candidate may repeat its request");
 }
 
 #[test]
-fn a_minority_cannot_commit_and_what_it_wrote_is_cut() {
-    let (mut world, old) = with_leader(3, 0);
+fn a_minority_cannot_commit_and_its_records_are_truncated() {
+    let (mut world, old) = world_with_leader(3, 0);
     write_and_commit(&mut world, old);
     world.isolate(old);
     assert!(world.write(old));
@@ -232,7 +238,7 @@ fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
     world.start_all();
     world.run_until(SECOND, "a leader is elected", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
-    for other in others(&world, leader) {
+    for other in other_brokers(&world, leader) {
         world.kill(other);
     }
     assert!(world.write(leader));
@@ -249,7 +255,7 @@ fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
 
 #[test]
 fn an_observer_far_behind_fetches_the_snapshot() {
-    let (mut world, leader) = with_leader(3, 1);
+    let (mut world, leader) = world_with_leader(3, 1);
     let observer = id(4);
     world.run_until(SECOND, "it follows", |world| world.role(observer) == QuorumRole::Observer);
     world.kill(observer);
@@ -285,7 +291,7 @@ fn a_voter_that_cannot_use_the_log_yet_counts_as_alive() {
     world.start_all();
     world.run_until(SECOND, "a leader is elected", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
-    let voters = others(&world, leader);
+    let voters = other_brokers(&world, leader);
     for voter in &voters {
         world.kill(*voter);
     }
@@ -309,9 +315,9 @@ fn a_voter_that_cannot_use_the_log_yet_counts_as_alive() {
 
 #[test]
 fn a_wiped_voter_is_readmitted_when_it_has_caught_up() {
-    let (mut world, leader) = with_leader(3, 0);
-    let wiped = others(&world, leader)[0];
-    let bystander = others(&world, leader)[1];
+    let (mut world, leader) = world_with_leader(3, 0);
+    let wiped = other_brokers(&world, leader)[0];
+    let bystander = other_brokers(&world, leader)[1];
     write_and_commit(&mut world, leader);
     world.kill(wiped);
     world.wipe(wiped);
@@ -341,8 +347,8 @@ fn a_wiped_voter_is_readmitted_when_it_has_caught_up() {
 
 #[test]
 fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
-    let (mut world, leader) = with_leader(3, 0);
-    let (wiped, stopped) = (others(&world, leader)[0], others(&world, leader)[1]);
+    let (mut world, leader) = world_with_leader(3, 0);
+    let (wiped, stopped) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
     write_and_commit(&mut world, leader);
     let old = world.quorum(leader).voters()[&wiped];
     world.kill(stopped);
@@ -351,7 +357,7 @@ fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
     world.wipe(wiped);
     world.start(wiped);
     world.advance(3 * SECOND);
-    assert_eq!(world.leader(), None, "one intact voter of three leads nobody");
+    assert_eq!(world.leader(), None, "one intact voter of three is no majority");
     assert_eq!(world.quorum(leader).voters()[&wiped], old);
     world.start(stopped);
     world.run_until(3 * SECOND, "two intact voters readmit the third", |world| world.quorum(wiped).is_voter());
@@ -359,7 +365,7 @@ fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
 
 #[test]
 fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
-    let (mut world, leader) = with_leader(3, 1);
+    let (mut world, leader) = world_with_leader(3, 1);
     world.run_until(SECOND, "the observer follows", |world| world.role(id(4)) == QuorumRole::Observer);
     world.advance(300);
     let new = DirectoryId(Uuid::from_u128(77));
@@ -387,9 +393,9 @@ fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
 
 #[test]
 fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
-    let (mut world, leader) = with_leader(3, 0);
+    let (mut world, leader) = world_with_leader(3, 0);
     write_and_commit(&mut world, leader);
-    let (stopped, left) = (others(&world, leader)[0], others(&world, leader)[1]);
+    let (stopped, left) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
     let directory = world.quorum(leader).voters()[&stopped];
     let remove = |world: &mut World, voter, directory| {
         world.step(leader, |process, cx| process.quorum.remove_voter(cx, voter, directory))
@@ -399,7 +405,7 @@ fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
     let own = world.quorum(leader).voters()[&leader];
     assert_eq!(remove(&mut world, leader, own), Err(VoterChangeError::IsLeader));
     world.kill(stopped);
-    let offset = remove(&mut world, stopped, directory).expect("two of three can say so");
+    let offset = remove(&mut world, stopped, directory).expect("two of three voters can commit the change");
     assert_eq!(remove(&mut world, stopped, directory), Err(VoterChangeError::NotCommitted));
     world.run_until(SECOND, "it is committed", |world| world.quorum(leader).high_watermark() > offset);
     assert_eq!(world.quorum(left).voters().len(), 2);
@@ -413,9 +419,9 @@ fn a_stopped_voter_is_removed_and_added_again_after_its_restart() {
 
 #[test]
 fn no_voter_is_removed_if_the_others_could_not_commit_it() {
-    let (mut world, leader) = with_leader(3, 0);
+    let (mut world, leader) = world_with_leader(3, 0);
     write_and_commit(&mut world, leader);
-    let (stopped, left) = (others(&world, leader)[0], others(&world, leader)[1]);
+    let (stopped, left) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
     let directory = world.quorum(leader).voters()[&left];
     world.kill(stopped);
     let still_leads = |world: &World| world.quorum(leader).is_leader();
@@ -429,8 +435,8 @@ fn no_voter_is_removed_if_the_others_could_not_commit_it() {
 
 #[test]
 fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
-    let (mut world, leader) = with_leader(3, 0);
-    let follower = others(&world, leader)[0];
+    let (mut world, leader) = world_with_leader(3, 0);
+    let follower = other_brokers(&world, leader)[0];
     world.advance(300);
     let epoch = world.quorum(leader).epoch();
     let mut fetch_error = |to, epoch| {
@@ -446,7 +452,7 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
         };
         match world.request_as_peer(to, id(3), PeerRequest::QuorumFetch(request)) {
             Some(PeerResponse::QuorumFetch(response)) => (response.error, response.leader),
-            other => panic!("an answer to a Fetch: {other:?}"),
+            other => panic!("a response to a Fetch: {other:?}"),
         }
     };
     assert_eq!(fetch_error(leader, epoch - 1), (ErrorCode::FencedLeaderEpoch, Some(leader)));
@@ -456,10 +462,10 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     let mut vote_error = |candidate: i32, directory, epoch| match world.request_as_peer(
         follower,
         id(candidate),
-        vote(candidate, directory, epoch),
+        vote_request(candidate, directory, epoch),
     ) {
         Some(PeerResponse::Vote(response)) => response.error,
-        other => panic!("an answer to a Vote: {other:?}"),
+        other => panic!("a response to a Vote: {other:?}"),
     };
     assert_eq!(vote_error(3, None, epoch - 1), ErrorCode::FencedLeaderEpoch);
     assert_eq!(vote_error(9, None, epoch + 1), ErrorCode::InconsistentVoterSet);
@@ -472,14 +478,14 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     let request = FetchSnapshotRequest { epoch, replica: follower, snapshot, position: 0, max_bytes: 9 };
     let reply = world.request_as_peer(leader, follower, PeerRequest::FetchSnapshot(request));
     assert!(matches!(reply, Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound));
-    assert_eq!(world.quorum(follower).epoch(), epoch, "none of this moved anybody");
+    assert_eq!(world.quorum(follower).epoch(), epoch, "none of these requests changed a role");
 }
 
 #[test]
 fn a_follower_with_an_active_leader_rejects_pre_votes() {
-    let (mut world, leader) = with_leader(3, 0);
+    let (mut world, leader) = world_with_leader(3, 0);
     world.advance(300);
-    let (follower, requester) = (others(&world, leader)[0], others(&world, leader)[1]);
+    let (follower, requester) = (other_brokers(&world, leader)[0], other_brokers(&world, leader)[1]);
     let epoch = world.quorum(leader).epoch();
     let request = VoteRequest {
         epoch,

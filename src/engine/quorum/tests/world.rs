@@ -8,19 +8,19 @@
 use crate::config::{ClusterConfig, Timing};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
-use crate::data_loss::StoreLosses;
-use crate::io::{Ctx, Effect, Input, LogRead, Wake};
+use crate::data_loss::StoreDataLoss;
+use crate::io::{Ctx, Effect, Input, LogReader, Wake};
 use crate::observe::QuorumRole;
 use crate::prng::Prng;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::rpc::Rpc;
-use crate::test_cluster::{Fixture, Latency, Node, TestCluster, rpc_results};
+use crate::test_cluster::{BrokerNode, Fixture, Latency, TestCluster, rpc_results};
 use kafkarium_protocol::ids::{BrokerId, LogId};
-use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest};
+use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest};
 use std::collections::BTreeMap;
 
 /// A running broker.
-pub(super) struct Process {
+pub(super) struct QuorumProcess {
     pub(super) quorum: Quorum,
     pub(super) rpc: Rpc,
     pub(super) image: MetadataImage,
@@ -47,29 +47,32 @@ pub(super) fn id(n: i32) -> BrokerId {
 }
 
 impl Fixture for QuorumFixture {
-    type Process = Process;
+    type QuorumProcess = QuorumProcess;
 
     fn start(world: &mut World, id: BrokerId) {
         let (config, now) = (world.broker_config(id), world.now);
         let harness = &mut world.node(id).harness;
-        let losses = StoreLosses::read(&harness.store);
+        let losses = StoreDataLoss::read(&harness.store);
         let mut quorum = Quorum::recover(&config, &harness.store, &losses, now, &mut harness.rng).expect("readable");
         quorum.settings.fetch_max_bytes = world.fixture.fetch_max_bytes;
         let high_watermark = quorum.high_watermark();
-        let process = Process { quorum, rpc: Rpc::default(), image: MetadataImage::default(), high_watermark };
+        let process = QuorumProcess { quorum, rpc: Rpc::default(), image: MetadataImage::default(), high_watermark };
         world.node(id).process = Some(process);
         world.step(id, |process, cx| process.quorum.start(cx, &mut process.rpc));
     }
 
     fn on_input(world: &mut World, id: BrokerId, input: Input) {
-        world.step(id, |Process { quorum, rpc, .. }, cx| {
+        world.step(id, |QuorumProcess { quorum, rpc, .. }, cx| {
             for result in rpc_results(rpc, cx.now, &input) {
-                quorum.on_result(cx, rpc, result);
+                quorum.on_rpc_result(cx, rpc, result);
             }
             match input {
                 Input::Wake => quorum.on_wake(cx, rpc),
                 Input::Persisted { seq } => quorum.on_persisted(cx, rpc, seq),
-                Input::Peer { from, message: PeerMessage { correlation_id, body: PeerBody::Request(request), .. } } => {
+                Input::Peer {
+                    from,
+                    message: PeerMessage { correlation_id, body: PeerMessageBody::Request(request), .. },
+                } => {
                     quorum.on_request(cx, rpc, from, correlation_id, to_quorum_request(request));
                 }
                 _ => {}
@@ -77,7 +80,7 @@ impl Fixture for QuorumFixture {
         });
     }
 
-    fn next_wake(process: &Process) -> Option<Wake> {
+    fn next_wake(process: &QuorumProcess) -> Option<Wake> {
         Wake::earlier(process.quorum.next_wake(), process.rpc.next_wake())
     }
 }
@@ -143,15 +146,15 @@ impl World {
     }
 
     /// Lets time pass until a condition holds.
-    pub(super) fn run_until(&mut self, limit_ms: u64, what: &str, mut holds: impl FnMut(&World) -> bool) {
+    pub(super) fn run_until(&mut self, limit_ms: u64, what: &str, mut condition: impl FnMut(&World) -> bool) {
         let limit = self.now.plus_millis(limit_ms);
-        while !holds(self) {
+        while !condition(self) {
             assert!(self.run_next(limit), "after {limit_ms} ms: {what}: {}", self.describe());
         }
     }
 
     pub(super) fn describe(&self) -> String {
-        let describe = |(id, node): (&BrokerId, &Node<Process>)| match &node.process {
+        let describe = |(id, node): (&BrokerId, &BrokerNode<QuorumProcess>)| match &node.process {
             Some(process) => format!("\n{id}: {:?}", process.quorum.snapshot()),
             None => format!("\n{id}: down"),
         };
@@ -159,7 +162,7 @@ impl World {
     }
 
     /// Runs one step of a broker, and applies what it committed.
-    pub(super) fn step<T>(&mut self, id: BrokerId, run: impl FnOnce(&mut Process, &mut Ctx<'_>) -> T) -> T {
+    pub(super) fn step<T>(&mut self, id: BrokerId, run: impl FnOnce(&mut QuorumProcess, &mut Ctx<'_>) -> T) -> T {
         assert!(self.steps < 1_000_000, "the world turns and turns: {}", self.describe());
         let was_leader = self.quorum(id).is_leader();
         let result = self.with_node(id, |node, fixture, _| {
@@ -216,8 +219,8 @@ impl World {
     /// further.)
     fn check_leader_completeness(&self, id: BrokerId) {
         let quorum = self.quorum(id);
-        let is_owed = |(_, epoch): &(&i64, &i32)| **epoch < quorum.epoch();
-        let last = self.fixture.committed_in.iter().rev().find(is_owed).map_or(0, |(last, _)| last + 1);
+        let is_required = |(_, epoch): &(&i64, &i32)| **epoch < quorum.epoch();
+        let last = self.fixture.committed_in.iter().rev().find(is_required).map_or(0, |(last, _)| last + 1);
         assert!(quorum.log_end() >= last, "LeaderCompleteness: {id} leads without what is committed below {last}");
         let mut epochs = BTreeMap::new();
         for batch in self.store(id).batches(LogId::METADATA) {
@@ -247,7 +250,7 @@ impl World {
     }
 }
 
-fn apply_committed(process: &mut Process, cx: &mut Ctx<'_>, known: &mut BTreeMap<i64, (i32, MetadataRecord)>) {
+fn apply_committed(process: &mut QuorumProcess, cx: &mut Ctx<'_>, known: &mut BTreeMap<i64, (i32, MetadataRecord)>) {
     for committed in process.quorum.take_committed(cx.log(), usize::MAX).expect("readable") {
         match committed {
             CommittedMetadata::Snapshot(image) => process.image = image,
@@ -270,6 +273,6 @@ fn to_quorum_request(request: PeerRequest) -> QuorumRequest {
         PeerRequest::EndQuorumEpoch(request) => QuorumRequest::EndEpoch(request),
         PeerRequest::QuorumFetch(request) => QuorumRequest::Fetch(request),
         PeerRequest::FetchSnapshot(request) => QuorumRequest::FetchSnapshot(request),
-        other => panic!("nobody in this world sends {}", other.api_name()),
+        other => panic!("no quorum member sends {}", other.api_name()),
     }
 }

@@ -8,7 +8,7 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderP
 use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition};
 
 /// A fetch of some partitions from an offset each, by name; waits for a byte, up to half a second.
-fn fetch(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequest {
+fn fetch_request(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequest {
     let partition = |(number, offset): &(i32, i64)| {
         FetchPartition::default()
             .with_partition(*number)
@@ -34,18 +34,18 @@ impl World {
     fn fetch_response(&mut self, token: u64) -> Option<FetchReply> {
         match self.responses.remove(&token)? {
             Response::Fetch(reply) => Some(reply),
-            other => panic!("{:?} is no answer to Fetch", other.api()),
+            other => panic!("{:?} is no response to Fetch", other.api()),
         }
     }
 
     /// A fetch that is answered at once.
     fn fetch_now(&mut self, broker: i32, request: m::FetchRequest) -> FetchReply {
         let token = self.submit(broker, 12, Request::Fetch(request.with_max_wait_ms(0)));
-        self.fetch_response(token).expect("an answer at once")
+        self.fetch_response(token).expect("an immediate response")
     }
 
     pub(super) fn fetch_one(&mut self, broker: i32, offset: i64) -> FetchReplyPartition {
-        self.fetch_now(broker, fetch(NO_SESSION, &[(0, offset)])).topics.remove(0).partitions.remove(0)
+        self.fetch_now(broker, fetch_request(NO_SESSION, &[(0, offset)])).topics.remove(0).partitions.remove(0)
     }
 
     fn list_offset(&mut self, broker: i32, version: i16, timestamp: i64) -> (ErrorCode, i64) {
@@ -56,7 +56,9 @@ impl World {
         let topic = ListOffsetsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
         let request = m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(-1)).with_topics(vec![topic]);
         let token = self.submit(broker, version, Request::ListOffsets(request));
-        let Some(Response::ListOffsets(response)) = self.responses.remove(&token) else { panic!("an answer at once") };
+        let Some(Response::ListOffsets(response)) = self.responses.remove(&token) else {
+            panic!("an immediate response")
+        };
         let result = &response.topics[0].partitions[0];
         (ErrorCode::from_code(result.error_code), result.offset)
     }
@@ -100,34 +102,34 @@ fn an_invalid_fetch_is_rejected_and_a_partition_is_returned_once() {
     let mut world = World::with_topic(1, &[1]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let twice = world.fetch_now(1, fetch(NO_SESSION, &[(0, 1), (0, 0)]));
+    let twice = world.fetch_now(1, fetch_request(NO_SESSION, &[(0, 1), (0, 0)]));
     assert_eq!(
         (partition_indexes(&twice), twice.topics[0].partitions[0].records.len()),
         (vec![0], 1),
-        "the last word holds"
+        "the last entry for a partition counts"
     );
-    let plain = || fetch(NO_SESSION, &[(0, 0)]);
+    let plain = || fetch_request(NO_SESSION, &[(0, 0)]);
     for wrong in [plain().with_isolation_level(7), plain().with_max_bytes(-1)] {
         let refused = world.fetch_now(1, wrong);
         let errors = (refused.error, refused.topics[0].partitions[0].error);
         assert_eq!(errors, (ErrorCode::InvalidRequest, ErrorCode::InvalidRequest));
     }
-    let unknown = world.fetch_now(1, fetch(NO_SESSION, &[(9, 0)]));
+    let unknown = world.fetch_now(1, fetch_request(NO_SESSION, &[(9, 0)]));
     assert_eq!(unknown.topics[0].partitions[0].aborted, Some(Vec::new()), "a list, as Kafka has it");
-    assert_eq!(world.fetch_now(1, fetch((0, -5), &[(0, 0)])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(world.fetch_now(1, fetch_request((0, -5), &[(0, 0)])).error, ErrorCode::FetchSessionIdNotFound);
 }
 
 #[test]
 fn a_fetch_waits_for_its_bytes_or_its_time_and_a_new_record_ends_the_wait() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let token = world.submit(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
+    let token = world.submit(1, 12, Request::Fetch(fetch_request(NO_SESSION, &[(0, 0)])));
     world.advance(100);
     assert_eq!(world.fetch_response(token), None);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let reply = world.fetch_response(token).expect("an answer without waiting any longer");
+    let reply = world.fetch_response(token).expect("a response without further waiting");
     assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
-    let token = world.submit(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)));
+    let token = world.submit(1, 12, Request::Fetch(fetch_request(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)));
     world.produce(1, -1, &["b"]);
     world.advance(499);
     assert_eq!(world.fetch_response(token), None, "one record is not enough");
@@ -143,22 +145,25 @@ fn a_session_returns_only_changed_partitions() {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
     world.run_until_idle();
-    let first = world.fetch_now(1, fetch((0, 0), &[(0, 0), (1, 0), (2, 0), (3, 0), (4, 0)]));
+    let first = world.fetch_now(1, fetch_request((0, 0), &[(0, 0), (1, 0), (2, 0), (3, 0), (4, 0)]));
     assert_eq!(partition_indexes(&first), [0, 1, 2, 3, 4]);
     let id = first.session_id;
     assert_ne!(id, 0);
-    let idle = world.fetch_now(1, fetch((id, 1), &[]));
+    let idle = world.fetch_now(1, fetch_request((id, 1), &[]));
     assert_eq!((idle.session_id, partition_indexes(&idle)), (id, vec![]));
     let node = world.process_mut(1);
-    assert!(node.replicas.clients.session_mut(id).expect("the session").set.dirty.is_empty(), "nothing to look at");
-    let token = world.submit(1, 12, Request::Fetch(fetch((id, 2), &[])));
+    assert!(
+        node.replicas.client_fetches.session_mut(id).expect("the session").set.dirty.is_empty(),
+        "no partition is dirty"
+    );
+    let token = world.submit(1, 12, Request::Fetch(fetch_request((id, 2), &[])));
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let reply = world.fetch_response(token).expect("an answer");
+    let reply = world.fetch_response(token).expect("a response");
     assert_eq!(partition_indexes(&reply), [0]);
-    let again = world.fetch_now(1, fetch((id, 3), &[]));
+    let again = world.fetch_now(1, fetch_request((id, 3), &[]));
     assert_eq!(partition_indexes(&again), [0], "a fetch without a new offset returns the records again");
-    let after = world.fetch_now(1, fetch((id, 4), &[(0, 1)]));
+    let after = world.fetch_now(1, fetch_request((id, 4), &[(0, 1)]));
     assert_eq!(partition_indexes(&after), [0_i32; 0]);
 }
 
@@ -167,35 +172,39 @@ fn a_session_can_be_changed_and_closed_and_refuses_what_does_not_fit() {
     let mut world = World::with_topic(1, &[1]);
     world.create_partition(PartitionId::new(TOPIC, 1), &[1]);
     world.run_until_idle();
-    let id = world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id;
+    let id = world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id;
     let forget = ForgottenTopic::default().with_topic(topic_name()).with_partitions(vec![0]);
-    let changed = fetch((id, 1), &[(1, 0)]).with_forgotten_topics_data(vec![forget]);
+    let changed = fetch_request((id, 1), &[(1, 0)]).with_forgotten_topics_data(vec![forget]);
     world.fetch_now(1, changed);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(partition_indexes(&world.fetch_now(1, fetch((id, 2), &[]))), [0_i32; 0], "partition 0 was forgotten");
-    assert_eq!(world.fetch_now(1, fetch((id, 7), &[])).error, ErrorCode::InvalidFetchSessionEpoch);
-    assert_eq!(world.fetch_now(1, fetch((id ^ 1, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    let token = world.submit(1, 13, Request::Fetch(fetch((id, 3), &[]).with_max_wait_ms(0)));
-    assert_eq!(world.fetch_response(token).expect("an answer").error, ErrorCode::FetchSessionTopicIdError);
-    world.fetch_now(1, fetch((id, -1), &[(0, 0)]));
-    assert_eq!(world.fetch_now(1, fetch((id, 3), &[])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(
+        partition_indexes(&world.fetch_now(1, fetch_request((id, 2), &[]))),
+        [0_i32; 0],
+        "partition 0 was forgotten"
+    );
+    assert_eq!(world.fetch_now(1, fetch_request((id, 7), &[])).error, ErrorCode::InvalidFetchSessionEpoch);
+    assert_eq!(world.fetch_now(1, fetch_request((id ^ 1, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
+    let token = world.submit(1, 13, Request::Fetch(fetch_request((id, 3), &[]).with_max_wait_ms(0)));
+    assert_eq!(world.fetch_response(token).expect("a response").error, ErrorCode::FetchSessionTopicIdError);
+    world.fetch_now(1, fetch_request((id, -1), &[(0, 0)]));
+    assert_eq!(world.fetch_now(1, fetch_request((id, 3), &[])).error, ErrorCode::FetchSessionIdNotFound);
     let replica = &world.process(1).replicas.partitions.get(&P0).expect("a replica");
-    assert!(replica.readers.is_empty(), "nobody is left to be told");
+    assert!(replica.readers.is_empty(), "no watcher is left");
 }
 
 #[test]
 fn the_number_of_sessions_is_limited_and_only_an_old_one_is_evicted() {
     let mut world = World::with_topic(1, &[1]);
     world.config.fetch_session_slots = 2;
-    let first = world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id;
+    let first = world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id;
     world.advance(1);
-    world.fetch_now(1, fetch((0, 0), &[(0, 0)]));
-    assert_eq!(world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id, 0, "both are in use");
+    world.fetch_now(1, fetch_request((0, 0), &[(0, 0)]));
+    assert_eq!(world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id, 0, "both are in use");
     world.advance(121_000);
-    assert_ne!(world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id, 0);
-    assert_eq!(world.fetch_now(1, fetch((first, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    assert_eq!(world.process(1).replicas.clients.session_count(), 2);
+    assert_ne!(world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id, 0);
+    assert_eq!(world.fetch_now(1, fetch_request((first, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
+    assert_eq!(world.process(1).replicas.client_fetches.session_count(), 2);
 }
 
 #[test]
@@ -209,7 +218,7 @@ fn partitions_rotate_when_a_response_is_full() {
         world.submit(1, 9, Request::Produce(m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])));
     }
     world.run_until_idle();
-    let small = |session, partitions: &[(i32, i64)]| fetch(session, partitions).with_max_bytes(1);
+    let small = |session, partitions: &[(i32, i64)]| fetch_request(session, partitions).with_max_bytes(1);
     let first = world.fetch_now(1, small((0, 0), &[(0, 0), (1, 0)]));
     let with_records = |reply: &FetchReply| -> Vec<i32> {
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
@@ -224,15 +233,15 @@ fn partitions_rotate_when_a_response_is_full() {
 fn a_parked_fetch_fails_at_once_when_the_leader_changes() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.advance(200);
-    let request = fetch(NO_SESSION, &[(0, 0)]);
+    let request = fetch_request(NO_SESSION, &[(0, 0)]);
     let old_client = world.submit(1, 10, Request::Fetch(request.clone()));
     let mut fenced = request;
     fenced.topics[0].partitions[0].current_leader_epoch = 0;
     let new_client = world.submit(1, 12, Request::Fetch(fenced));
     world.elect(2, &[1, 2, 3]);
-    let reply = world.fetch_response(old_client).expect("an answer");
+    let reply = world.fetch_response(old_client).expect("a response");
     assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower);
-    let reply = world.fetch_response(new_client).expect("an answer");
+    let reply = world.fetch_response(new_client).expect("a response");
     let result = &reply.topics[0].partitions[0];
     assert_eq!(result.error, ErrorCode::FencedLeaderEpoch);
     assert_eq!(result.current_leader.map(|hint| (hint.broker, hint.epoch)), Some((Some(BrokerId(2)), 1)));
@@ -240,17 +249,17 @@ fn a_parked_fetch_fails_at_once_when_the_leader_changes() {
 }
 
 #[test]
-fn a_session_outlives_a_partition_that_goes_and_comes_back() {
+fn a_session_survives_the_removal_and_return_of_a_partition() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
-    let id = world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id;
+    let id = world.fetch_now(1, fetch_request((0, 0), &[(0, 0)])).session_id;
     world.change_partition(P0, |state| {
         state.replicas = ids(&[2]);
         state.isr = ids(&[2]);
         state.leader = Some(BrokerId(2));
     });
     world.run_until_idle();
-    let reply = world.fetch_now(1, fetch((id, 1), &[]));
+    let reply = world.fetch_now(1, fetch_request((id, 1), &[]));
     assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower);
     world.change_partition(P0, |state| {
         state.replicas = ids(&[1]);
@@ -258,11 +267,11 @@ fn a_session_outlives_a_partition_that_goes_and_comes_back() {
         state.leader = Some(BrokerId(1));
     });
     world.run_until_idle();
-    world.fetch_now(1, fetch((id, 2), &[]));
-    let token = world.submit(1, 12, Request::Fetch(fetch((id, 3), &[])));
+    world.fetch_now(1, fetch_request((id, 2), &[]));
+    let token = world.submit(1, 12, Request::Fetch(fetch_request((id, 3), &[])));
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(partition_indexes(&world.fetch_response(token).expect("an answer")), [0]);
+    assert_eq!(partition_indexes(&world.fetch_response(token).expect("a response")), [0]);
 }
 
 #[test]
@@ -272,13 +281,13 @@ fn a_follower_serves_up_to_its_high_watermark_and_returns_an_error_above_it() {
     world.run_until_idle();
     assert_eq!((world.replica(2).log_end, world.replica(2).high_watermark), (1, 0));
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::OffsetNotAvailable);
-    let token = world.submit(2, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
+    let token = world.submit(2, 12, Request::Fetch(fetch_request(NO_SESSION, &[(0, 0)])));
     world.advance(world.config.replica_fetch_wait_max_ms + 1);
     let reply = world.fetch_response(token).expect("its high watermark has moved");
     assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::None);
-    let token = world.submit(2, 10, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
-    let reply = world.fetch_response(token).expect("an answer");
+    let token = world.submit(2, 10, Request::Fetch(fetch_request(NO_SESSION, &[(0, 0)])));
+    let reply = world.fetch_response(token).expect("a response");
     assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower, "old clients go to the leader");
 }
 
@@ -287,7 +296,8 @@ fn a_client_with_a_rack_is_sent_to_the_replica_in_it() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let in_rack = |rack: &'static str| fetch(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str(rack));
+    let in_rack =
+        |rack: &'static str| fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str(rack));
     let reply = world.fetch_now(1, in_rack("rack-3"));
     assert_eq!(reply.topics[0].partitions[0].preferred_read_replica, None, "without replica.selector.class");
     world.config.clients.selects_by_rack = true;
@@ -309,13 +319,13 @@ fn a_follower_with_readers_gets_the_high_watermark_at_once() {
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
     assert_eq!((world.replica(2).high_watermark, world.replica(3).high_watermark), (0, 0), "with the next records");
-    let from_rack = fetch(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str("rack-3"));
+    let from_rack = fetch_request(NO_SESSION, &[(0, 0)]).with_rack_id(StrBytes::from_static_str("rack-3"));
     let reply = world.fetch_now(1, from_rack);
     assert_eq!(reply.topics[0].partitions[0].preferred_read_replica, Some(BrokerId(3)));
     world.run_until_idle();
     assert_eq!((world.replica(2).high_watermark, world.replica(3).high_watermark), (0, 1));
     for end in 2..5 {
-        let token = world.submit(3, 12, Request::Fetch(fetch(NO_SESSION, &[(0, end - 1)])));
+        let token = world.submit(3, 12, Request::Fetch(fetch_request(NO_SESSION, &[(0, end - 1)])));
         world.produce(1, -1, &["b"]);
         world.run_until_idle();
         assert_eq!(world.replica(3).high_watermark, end);
@@ -349,7 +359,7 @@ fn offsets_do_not_go_backwards_while_a_new_leader_learns_its_high_watermark() {
 fn offsets_are_found_by_time_and_by_name() {
     let mut world = World::with_topic(2, &[1, 2]);
     for offset in [10, 30, 20] {
-        let batch = BatchBuilder::new().value(NOW_MS + offset, b"v").build().expect("a batch");
+        let batch = BatchBuilder::new().with_value(NOW_MS + offset, b"v").build().expect("a batch");
         world.produce_batch(1, -1, 1_000, &batch);
         world.run_until_idle();
     }
@@ -393,7 +403,7 @@ fn deleting_records_waits_for_the_in_sync_replicas_to_follow() {
 /// Three records with timestamps of 1970.
 fn produce_old_records(world: &mut World) {
     for value in ["a", "b", "c"] {
-        let old = BatchBuilder::new().value(1_000, value.as_bytes()).build().expect("a batch");
+        let old = BatchBuilder::new().with_value(1_000, value.as_bytes()).build().expect("a batch");
         world.produce_batch(1, -1, 1_000, &old);
         world.run_until_idle();
     }
@@ -420,13 +430,13 @@ fn without_a_configured_retention_kafkas_check_interval_applies() {
     world.advance(29_000);
     assert_eq!(world.replica(1).log_start, 0);
     world.advance(1_000);
-    assert_eq!(world.replica(1).log_start, 3, "the first look");
+    assert_eq!(world.replica(1).log_start, 3, "the first retention check");
     produce_old_records(&mut world);
     world.advance(200_000);
     assert_eq!(world.replica(1).log_start, 3, "the next is after 5 min");
     world.set_config("retention.bytes", "1000000");
     world.advance(1_000);
-    assert_eq!(world.replica(1).log_start, 6, "whoever sets one sees it work");
+    assert_eq!(world.replica(1).log_start, 6, "a configured retention applies soon");
 }
 
 #[test]
@@ -441,7 +451,7 @@ fn a_consumer_can_request_the_end_offset_of_an_epoch() {
         let request = m::OffsetForLeaderEpochRequest::default().with_topics(vec![topic]);
         let token = world.submit(2, 4, Request::OffsetForLeaderEpoch(request));
         let Some(Response::OffsetForLeaderEpoch(response)) = world.responses.remove(&token) else {
-            panic!("an answer")
+            panic!("a response")
         };
         let end = &response.topics[0].partitions[0];
         (ErrorCode::from_code(end.error_code), end.leader_epoch, end.end_offset)
@@ -465,7 +475,12 @@ fn records_of_internal_topics_cannot_be_deleted() {
 #[test]
 fn producers_and_log_directories_are_described() {
     let mut world = World::with_topic(1, &[1]);
-    let batch = BatchBuilder::new().producer(7, 3, 0).value(NOW_MS, b"v").value(NOW_MS, b"w").build().expect("a batch");
+    let batch = BatchBuilder::new()
+        .producer(7, 3, 0)
+        .with_value(NOW_MS, b"v")
+        .with_value(NOW_MS, b"w")
+        .build()
+        .expect("a batch");
     world.produce_batch(1, 1, 1_000, &batch);
     world.run_until_idle();
     let topic = m::describe_producers_request::TopicRequest::default()
@@ -473,14 +488,14 @@ fn producers_and_log_directories_are_described() {
         .with_partition_indexes(vec![0, 1]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
     let token = world.submit(1, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("an answer") };
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("a response") };
     let [known, unknown] = response.topics[0].partitions.as_slice() else { panic!("two partitions") };
     let producer = &known.active_producers[0];
     assert_eq!((producer.producer_id.0, producer.producer_epoch, producer.last_sequence), (7, 3, 1));
     assert_eq!(ErrorCode::from_code(unknown.error_code), ErrorCode::UnknownTopicOrPartition);
     assert!(known.error_message.is_none() && unknown.error_message.is_some());
     let token = world.submit(1, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-    let Some(Response::DescribeLogDirs(response)) = world.responses.remove(&token) else { panic!("an answer") };
+    let Some(Response::DescribeLogDirs(response)) = world.responses.remove(&token) else { panic!("a response") };
     let described = &response.results[0].topics[0];
     let size = i64::try_from(batch.size()).expect("small");
     assert_eq!((described.name.as_str(), described.partitions[0].partition_size), (TOPIC_NAME, size));
@@ -492,14 +507,14 @@ fn producers_and_log_directories_are_described() {
 #[test]
 fn a_follower_describes_its_producers_too() {
     let mut world = World::with_topic(2, &[1, 2]);
-    let batch = BatchBuilder::new().producer(7, 3, 0).value(NOW_MS, b"v").build().expect("a batch");
+    let batch = BatchBuilder::new().producer(7, 3, 0).with_value(NOW_MS, b"v").build().expect("a batch");
     world.produce_batch(1, -1, 1_000, &batch);
     world.run_until_idle();
     let topic =
         m::describe_producers_request::TopicRequest::default().with_name(topic_name()).with_partition_indexes(vec![0]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
     let token = world.submit(2, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("an answer") };
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("a response") };
     let described = &response.topics[0].partitions[0];
     assert_eq!((ErrorCode::from_code(described.error_code), described.active_producers.len()), (ErrorCode::None, 1));
 }
@@ -515,7 +530,9 @@ fn a_replica_is_already_in_the_only_directory_of_its_broker() {
         let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_static_str(path)).with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
         let token = world.submit(broker, 2, Request::AlterReplicaLogDirs(request));
-        let Some(Response::AlterReplicaLogDirs(response)) = world.responses.remove(&token) else { panic!("an answer") };
+        let Some(Response::AlterReplicaLogDirs(response)) = world.responses.remove(&token) else {
+            panic!("a response")
+        };
         response.results[0].partitions[0].error_code
     };
     assert_eq!(move_to(1, "/kafkarium/broker-1", TOPIC_NAME), 0);

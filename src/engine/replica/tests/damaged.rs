@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::controller::record::DamagedReplica;
-use crate::data_loss::LogLoss;
-use crate::io::{LogRead, LogStore};
+use crate::data_loss::LostLogRange;
+use crate::io::{LogReader, LogStore};
 use std::collections::BTreeMap;
 
 /// Three batches of one record, and the second of a broker's replica is damaged.
-fn with_damage(brokers: &[i32], broker: i32) -> World {
+fn world_with_damage(brokers: &[i32], broker: i32) -> World {
     let mut world = World::with_topic(3, brokers);
     for value in ["a", "b", "c"] {
         world.produce(brokers[0], -1, &[value]);
@@ -18,14 +18,14 @@ fn with_damage(brokers: &[i32], broker: i32) -> World {
     world
 }
 
-fn stored_loss(world: &World, broker: i32) -> Option<LogLoss> {
-    StoreLosses::read(world.store(broker)).partitions.remove(&P0)
+fn stored_loss(world: &World, broker: i32) -> Option<LostLogRange> {
+    StoreDataLoss::read(world.store(broker)).partitions.remove(&P0)
 }
 
 /// The controller knows of the damage: another replica leads, or the same one if there is no other.
-fn decide_on_damage(world: &mut World, broker: i32, leader: i32, isr: &[i32]) {
+fn apply_controller_decision(world: &mut World, broker: i32, leader: i32, isr: &[i32]) {
     let unreported = world.process(broker).replicas.damages.unreported();
-    let end_offset = *unreported.get(&P0).expect("the controller is to hear of it");
+    let end_offset = *unreported.get(&P0).expect("the damage has to be reported to the controller");
     world.change_partition(P0, |state| {
         state.damaged = vec![DamagedReplica { broker: BrokerId(broker), end_offset }];
         state.leader_epoch += i32::from(state.leader == Some(BrokerId(leader)));
@@ -39,7 +39,7 @@ fn has_failed(world: &World, broker: i32) -> bool {
 
 #[test]
 fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
-    let mut world = with_damage(&[1, 2, 3], 1);
+    let mut world = world_with_damage(&[1, 2, 3], 1);
     assert_eq!(world.fetch_one(1, 0).records.len(), 1, "what comes before it is given");
     assert_eq!(world.fetch_one(1, 1).error, ErrorCode::KafkaStorageError);
     assert_eq!(
@@ -48,8 +48,8 @@ fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
         "it keeps what it has, in the ISR as it is"
     );
     assert_eq!(stored_loss(&world, 1).map(|loss| (loss.from, loss.until)), Some((1, Some(2))));
-    decide_on_damage(&mut world, 1, 2, &[2, 3]);
-    assert_eq!(world.replica(1).log_end, 1, "it begins anew where the damage is");
+    apply_controller_decision(&mut world, 1, 2, &[2, 3]);
+    assert_eq!(world.replica(1).log_end, 1, "it is truncated at the damage");
     world.run_until_idle();
     assert_eq!((world.isr(), stored_loss(&world, 1), world.log(1) == world.log(2)), ([1, 2, 3].into(), None, true));
     assert!(world.events(1).any(|event| *event == EventKind::LogRepaired { partition: P0 }));
@@ -58,11 +58,11 @@ fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
 
 #[test]
 fn a_follower_that_finds_damage_keeps_its_log_until_it_is_out_of_the_isr() {
-    let mut world = with_damage(&[1, 2, 3], 3);
+    let mut world = world_with_damage(&[1, 2, 3], 3);
     world.fetch_one(3, 1);
     world.advance(50);
     assert_eq!(world.replica(3).log_end, 3);
-    decide_on_damage(&mut world, 3, 1, &[1, 2]);
+    apply_controller_decision(&mut world, 3, 1, &[1, 2]);
     assert_eq!(world.replica(3).log_end, 1);
     world.run_until_idle();
     assert_eq!((world.replica(3).log_end, world.isr()), (3, [1, 2, 3].into()));
@@ -71,11 +71,11 @@ fn a_follower_that_finds_damage_keeps_its_log_until_it_is_out_of_the_isr() {
 #[test]
 fn the_only_replica_continues_to_lead_without_the_damaged_range() {
     for (range, readable) in [(1..2, vec![0, 2]), (2..3, vec![0, 1])] {
-        let mut world = with_damage(&[1], 1);
+        let mut world = world_with_damage(&[1], 1);
         let log = world.replica(1).log;
         world.store_mut(1).damaged = Some((log, range.clone()));
         assert_eq!(world.fetch_one(1, range.start).error, ErrorCode::KafkaStorageError);
-        decide_on_damage(&mut world, 1, 1, &[1]);
+        apply_controller_decision(&mut world, 1, 1, &[1]);
         let lost =
             EventKind::LeadsWithLoss { partition: P0, from: range.start, until: Some(range.end), is_certain: true };
         assert!(world.events(1).any(|event| *event == lost));
@@ -90,7 +90,7 @@ fn the_only_replica_continues_to_lead_without_the_damaged_range() {
 
 #[test]
 fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
-    let mut world = with_damage(&[1, 2, 3], 2);
+    let mut world = world_with_damage(&[1, 2, 3], 2);
     world.kill(2);
     let store = world.store_mut(2);
     store.are_headers_damaged = true;
@@ -103,19 +103,19 @@ fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
 
 #[test]
 fn a_lost_store_marks_each_replica_except_those_of_deleted_topics() {
-    let mut world = with_damage(&[1, 2, 3], 2);
+    let mut world = world_with_damage(&[1, 2, 3], 2);
     world.kill(2);
     let deleted = PartitionId::new(TopicId(uuid::Uuid::from_u128(99)), 0);
-    let loss = LogLoss { from: 4, until: None, is_certain: false, reason: "a bad byte".to_owned() };
+    let loss = LostLogRange { from: 4, until: None, is_certain: false, reason: "a bad byte".to_owned() };
     let losses =
-        StoreLosses { everything: Some("no table".to_owned()), partitions: [(deleted, loss)].into(), values: None };
+        StoreDataLoss { everything: Some("no table".to_owned()), partitions: [(deleted, loss)].into(), values: None };
     let mut store = MemoryStore::new();
     losses.to_ops().into_iter().for_each(|op| store.write(op));
     *world.store_mut(2) = store;
     world.change_partition(P0, |state| state.damaged = vec![DamagedReplica { broker: BrokerId(2), end_offset: -1 }]);
     world.start(2);
     let store = world.store(2);
-    let losses = StoreLosses::read(store);
+    let losses = StoreDataLoss::read(store);
     assert_eq!((losses.everything, losses.partitions.keys().copied().collect::<Vec<_>>()), (None, vec![P0]));
     assert_eq!(store.meta_keys("lost/").len(), 1);
 }

@@ -1,13 +1,13 @@
 //! Tests several log directories: the placement of logs, and moves between directories.
 
 use super::*;
-use crate::io::{LogRead, StorageOp};
+use crate::io::{LogReader, StorageOp};
 use crate::prng::Prng;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
-use kafkarium_protocol::ids::LogDir;
+use kafkarium_protocol::ids::LogDirNumber;
 
 /// A cluster whose brokers have several directories.
-pub(super) fn with_dirs(brokers: i32, log_dirs: u8) -> World {
+pub(super) fn world_with_dirs(brokers: i32, log_dirs: u8) -> World {
     let mut world = World::new(brokers);
     world.config.log_dirs = log_dirs;
     world
@@ -24,7 +24,7 @@ impl World {
         let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_string(path)).with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
         let token = self.submit(broker, 2, Request::AlterReplicaLogDirs(request));
-        let Some(Response::AlterReplicaLogDirs(response)) = self.responses.remove(&token) else { panic!("an answer") };
+        let Some(Response::AlterReplicaLogDirs(response)) = self.responses.remove(&token) else { panic!("a response") };
         ErrorCode::from_code(response.results[0].partitions[0].error_code)
     }
 
@@ -37,7 +37,7 @@ impl World {
     fn describe_log_dirs(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
         let token =
             self.submit(broker, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-        let Some(Response::DescribeLogDirs(response)) = self.responses.remove(&token) else { panic!("an answer") };
+        let Some(Response::DescribeLogDirs(response)) = self.responses.remove(&token) else { panic!("a response") };
         let dirs = response.results.iter().enumerate();
         let logs = dirs.flat_map(|(index, dir)| {
             dir.topics.iter().flat_map(move |topic| topic.partitions.iter().map(move |log| (index + 1, log)))
@@ -49,36 +49,36 @@ impl World {
     pub(super) fn lose_power_by_dir(&mut self, broker: i32, rng: &mut Prng) {
         let node = self.node(broker);
         let ops = node.harness.store.ops().to_vec();
-        let ends = [(); LogDir::MAX as usize].map(|()| {
+        let ends = [(); LogDirNumber::MAX as usize].map(|()| {
             let (least, most) = (node.persisted_ops as u64, ops.len() as u64);
             usize::try_from(rng.range(least, most)).expect("a length")
         });
         let survives =
             |(at, op): &(usize, StorageOp)| *at < op.dir().map_or(node.persisted_ops, |dir| ends[dir.index()]);
         let surviving: Vec<StorageOp> = ops.into_iter().enumerate().filter(survives).map(|(_, op)| op).collect();
-        node.harness.store = MemoryStore::replayed(&surviving);
+        node.harness.store = MemoryStore::from_ops(&surviving);
         node.persisted_ops = surviving.len();
     }
 }
 
 #[test]
 fn a_new_log_goes_to_the_directory_with_the_fewest() {
-    let mut world = with_dirs(1, 3);
+    let mut world = world_with_dirs(1, 3);
     for partition in 0..7 {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
     world.run_until_idle();
     let logs = world.store(1).logs();
-    let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDir(dir)).count();
+    let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDirNumber(dir)).count();
     assert_eq!([in_dir(1), in_dir(2), in_dir(3)], [3, 2, 2]);
     let again =
-        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreLosses::default()));
-    assert_eq!(again.expect("a readable store").dirs.emptiest(3), LogDir(2), "a restart counts them again");
+        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+    assert_eq!(again.expect("a readable store").dirs.emptiest(3), LogDirNumber(2), "a restart counts them again");
 }
 
 #[test]
-fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
-    let mut world = with_dirs(2, 2);
+fn a_replica_moves_during_writes_and_its_old_log_is_deleted() {
+    let mut world = world_with_dirs(2, 2);
     world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
@@ -89,7 +89,11 @@ fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
     assert_eq!((world.dir(1), world.move_to(1, 2)), (1, ErrorCode::None));
     world.advance(10);
     let size = i64::try_from(before[0].size()).expect("small");
-    assert_eq!(world.describe_log_dirs(1), [(1, 10 * size, 0, false), (2, 3 * size, 7, true)], "it is under way");
+    assert_eq!(
+        world.describe_log_dirs(1),
+        [(1, 10 * size, 0, false), (2, 3 * size, 7, true)],
+        "the move is in progress"
+    );
     world.produce(1, -1, &["another"]);
     world.advance(1_000);
     assert_eq!((world.dir(1), world.log(1).len(), &world.log(1)[..10]), (2, 11, &before[..]));
@@ -104,7 +108,7 @@ fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
 
 #[test]
 fn a_rate_limit_for_moves_applies_and_can_be_raised() {
-    let mut world = with_dirs(1, 2);
+    let mut world = world_with_dirs(1, 2);
     world.create_partition(P0, &[1]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
@@ -128,7 +132,7 @@ fn a_rate_limit_for_moves_applies_and_can_be_raised() {
 
 #[test]
 fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
-    let mut world = with_dirs(2, 2);
+    let mut world = world_with_dirs(2, 2);
     world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     for _ in 0..10 {
@@ -142,7 +146,7 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
     world.start(1);
     let appended = |world: &World| {
         let ops = world.store(1).ops();
-        ops.iter().filter(|op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDir(2))).count()
+        ops.iter().filter(|op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDirNumber(2))).count()
     };
     assert_eq!(appended(&world), 6);
     world.advance(1_000);
@@ -155,7 +159,7 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
 
 #[test]
 fn another_directory_replaces_the_move_and_the_present_one_ends_it() {
-    let mut world = with_dirs(3, 3);
+    let mut world = world_with_dirs(3, 3);
     world.create_partition(P0, &[1, 2]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
@@ -175,7 +179,7 @@ fn another_directory_replaces_the_move_and_the_present_one_ends_it() {
 
 #[test]
 fn a_truncation_also_truncates_the_future_log() {
-    let mut world = with_dirs(2, 2);
+    let mut world = world_with_dirs(2, 2);
     world.create_partition(P0, &[1, 2]);
     world.config.replica_fetch_max_bytes = 1;
     world.set_config("min.insync.replicas", "1");
@@ -202,7 +206,7 @@ fn a_truncation_also_truncates_the_future_log() {
 
 #[test]
 fn deleting_a_topic_deletes_its_future_logs() {
-    let mut world = with_dirs(1, 2);
+    let mut world = world_with_dirs(1, 2);
     world.create_partition(P0, &[1]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
@@ -220,13 +224,13 @@ fn deleting_a_topic_deletes_its_future_logs() {
     );
 }
 
-/// Every moment of a move, with each directory cut at a place of its own.
+/// Every moment of a move, with each directory losing its own part of the unsynced writes.
 #[test]
 fn a_power_loss_during_a_move_loses_no_persisted_record() {
     let mut dirs = [0; 2];
     for seed in 0..300 {
         let mut rng = Prng::new(seed);
-        let mut world = with_dirs(1, 2);
+        let mut world = world_with_dirs(1, 2);
         world.create_partition(P0, &[1]);
         world.config.replica_fetch_max_bytes = 1;
         for _ in 0..5 {

@@ -130,7 +130,7 @@ fn a_fenced_replica_does_not_join_until_it_is_unfenced() {
     assert_eq!((world.isr().len(), world.replica(1).maximal_isr.len()), (2, 2));
     world.set_fenced(3, false);
     world.advance(500);
-    assert_eq!(world.isr().len(), 3, "its position was told long ago and still counts");
+    assert_eq!(world.isr().len(), 3, "its position was sent long ago and still counts");
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn a_replica_with_a_stale_broker_epoch_is_rejected_and_does_not_join() {
     assert_eq!(world.replica(1).maximal_isr, ids(&[1]));
     world.produce(1, 1, &["a"]);
     world.advance(1_000);
-    assert_eq!(world.replica(2).log_end, 0, "it is told nothing until it has found out what it is");
+    assert_eq!(world.replica(2).log_end, 0, "it gets no records until it has its new broker epoch");
 }
 
 #[test]

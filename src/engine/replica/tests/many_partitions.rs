@@ -33,9 +33,9 @@ fn idle_partitions_add_no_cost_to_a_write_or_to_timers() {
         let token = world.produce(1, -1, &["a"]);
         world.run_until_idle();
         assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
-        let of_a_record = access_count(&world);
+        let per_record = access_count(&world);
         world.advance(60_000);
-        (of_a_record, access_count(&world))
+        (per_record, access_count(&world))
     };
     let few = cost(3);
     assert!(few.0 > 0 && few.1 > 0, "{few:?}");
@@ -62,7 +62,7 @@ fn a_step_applies_only_a_portion_of_the_metadata_changes() {
     assert_eq!(world.nodes.keys().map(follows).sum::<usize>(), 200);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "positions were told in portions too");
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "positions were sent in portions too");
 }
 
 #[test]

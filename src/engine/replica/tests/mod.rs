@@ -13,10 +13,10 @@ use super::{ReplicaEnv, ReplicaManager};
 use crate::api::{RequestContext, produce};
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
 use crate::controller::record::{ConfigResource, PartitionState};
-use crate::data_loss::StoreLosses;
+use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, Input, Wake};
 use crate::observe::{EventKind, ReplicaSnapshot, SnapshotScope};
-use crate::replica::verification::VerificationResults;
+use crate::replica::verification::TxnVerificationResults;
 use crate::rpc::{Rpc, RpcPurpose};
 use crate::test_cluster::{Envelope, Fixture, TestCluster, rpc_results};
 use crate::testing::MemoryStore;
@@ -31,7 +31,8 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::peer::{
-    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerBody, PeerMessage, PeerRequest, PeerResponse,
+    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerMessage, PeerMessageBody, PeerRequest,
+    PeerResponse,
 };
 use kafkarium_protocol::records::BatchBuilder;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +48,7 @@ const P0: PartitionId = PartitionId { topic: TOPIC, partition: 0 };
 
 /// A running broker.
 #[derive(Clone)]
-struct Process {
+struct QuorumProcess {
     replicas: ReplicaManager,
     rpc: Rpc,
     image: Arc<MetadataImage>,
@@ -73,7 +74,8 @@ fn ids(numbers: &[i32]) -> Vec<BrokerId> {
 
 /// A batch of records with a value each.
 fn batch(values: &[&str]) -> Batch {
-    let builder = values.iter().fold(BatchBuilder::new(), |builder, value| builder.value(NOW_MS, value.as_bytes()));
+    let builder =
+        values.iter().fold(BatchBuilder::new(), |builder, value| builder.with_value(NOW_MS, value.as_bytes()));
     builder.build().expect("a batch")
 }
 
@@ -82,7 +84,7 @@ fn topic_name() -> m::TopicName {
 }
 
 impl Fixture for ReplicaFixture {
-    type Process = Process;
+    type QuorumProcess = QuorumProcess;
 
     /// A broker starts (again), registers and is unfenced.
     fn start(world: &mut World, id: BrokerId) {
@@ -112,15 +114,18 @@ impl Fixture for ReplicaFixture {
             world.step(id, |replicas, cx, rpc, env| match result.request.purpose {
                 RpcPurpose::ReplicaFetch => replicas.on_fetch_result(cx, rpc, env, result),
                 RpcPurpose::AlterPartition => replicas.on_alter_partition_result(cx, rpc, env, result),
-                other => panic!("replicas do not ask for {other:?}"),
+                other => panic!("replicas do not send {other:?}"),
             });
         }
         world.step(id, |replicas, cx, rpc, env| match input {
             Input::Wake => replicas.on_wake(cx, rpc, env),
             Input::Persisted { seq } => replicas.on_persisted(cx, rpc, env, seq),
-            Input::Peer { from, message: PeerMessage { correlation_id, body: PeerBody::Request(request), .. } } => {
-                let PeerRequest::ReplicaFetch(fetch) = request else { panic!("nobody here answers {request:?}") };
-                replicas.on_peer_fetch(cx, rpc, env, from, correlation_id, fetch);
+            Input::Peer {
+                from,
+                message: PeerMessage { correlation_id, body: PeerMessageBody::Request(request), .. },
+            } => {
+                let PeerRequest::ReplicaFetch(fetch) = request else { panic!("no broker here handles {request:?}") };
+                replicas.on_follower_fetch(cx, rpc, env, from, correlation_id, fetch);
             }
             Input::Request { token, connection, header, request } => {
                 let caller = RequestContext { token, connection, header, client: None, login: None };
@@ -130,7 +135,7 @@ impl Fixture for ReplicaFixture {
         });
     }
 
-    fn next_wake(process: &Process) -> Option<Wake> {
+    fn next_wake(process: &QuorumProcess) -> Option<Wake> {
         Wake::earlier(process.replicas.next_wake(), process.rpc.next_wake())
     }
 
@@ -154,7 +159,7 @@ fn handle_request(
     match request {
         // No coordinator is asked.
         Request::Produce(request) => replicas.run_step(cx, rpc, env, |replicas, cx| {
-            produce::append_records(replicas, cx, env, caller, request, &VerificationResults::default());
+            produce::append_records(replicas, cx, env, caller, request, &TxnVerificationResults::default());
         }),
         Request::Fetch(request) => replicas.handle_request(cx, rpc, env, caller, &request),
         Request::ListOffsets(request) => replicas.handle_request(cx, rpc, env, caller, &request),
@@ -282,9 +287,9 @@ impl World {
     /// Creates a broker's process from its store, without a registration.
     fn recover(&mut self, id: BrokerId, broker_epoch: i64, image: Arc<MetadataImage>) {
         self.with_node(id, |node, _, _| {
-            let replicas = node.harness.step(|cx| ReplicaManager::recover(cx, StoreLosses::read(cx.log())));
+            let replicas = node.harness.step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log())));
             let replicas = replicas.expect("a readable store");
-            node.process = Some(Process { replicas, rpc: Rpc::default(), image, broker_epoch });
+            node.process = Some(QuorumProcess { replicas, rpc: Rpc::default(), image, broker_epoch });
         });
     }
 
@@ -301,7 +306,7 @@ impl World {
         run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut Rpc, &ReplicaEnv) -> T,
     ) -> T {
         self.with_node(id, |node, _, config| {
-            let Process { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
+            let QuorumProcess { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
             let (broker_epoch, controller) = (Some(*broker_epoch), Some(CONTROLLER));
             let env = ReplicaEnv { config, broker: id, broker_epoch, image, controller, is_fenced: false };
             node.harness.step(|cx| run(replicas, cx, rpc, &env))
@@ -310,7 +315,7 @@ impl World {
 
     /// The controller decides an AlterPartition (`ReplicationControlManager.alterPartition`).
     fn handle_alter_partition(&mut self, from: BrokerId, message: PeerMessage) {
-        let PeerBody::Request(PeerRequest::AlterPartition(request)) = message.body else { return };
+        let PeerMessageBody::Request(PeerRequest::AlterPartition(request)) = message.body else { return };
         let registered = self.fixture.image.brokers.get(&request.broker).map(|broker| broker.broker_epoch);
         let mut results = Vec::new();
         for item in &request.partitions {
@@ -341,7 +346,7 @@ impl World {
         let error =
             if registered == Some(request.broker_epoch) { ErrorCode::None } else { ErrorCode::StaleBrokerEpoch };
         let response = AlterPartitionResponse { error, partitions: results };
-        let body = PeerBody::Response(PeerResponse::AlterPartition(response));
+        let body = PeerMessageBody::Response(PeerResponse::AlterPartition(response));
         let reply = PeerMessage { correlation_id: message.correlation_id, cause: None, body };
         self.messages.push_back((CONTROLLER, from, reply));
     }
@@ -381,7 +386,7 @@ impl World {
     fn produce_response(&mut self, token: u64) -> Option<PartitionProduceResponse> {
         match self.responses.remove(&token)? {
             Response::Produce(mut response) => response.responses.pop()?.partition_responses.pop(),
-            other => panic!("{:?} is no answer to Produce", ApiKey::name(other.api())),
+            other => panic!("{:?} is no response to Produce", ApiKey::name(other.api())),
         }
     }
 

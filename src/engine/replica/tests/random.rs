@@ -2,12 +2,12 @@
 //! that were acknowledged with acks=all keep their offsets, and replicas are identical below their high watermarks.
 
 use super::*;
-use crate::io::LogRead;
+use crate::io::LogReader;
 use crate::prng::Prng;
 use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
 
-struct RandomRun {
+struct RandomReplicaRun {
     world: World,
     prng: Prng,
     /// Requests that wait, with their value.
@@ -23,11 +23,11 @@ struct RandomRun {
 
 const BROKERS: i32 = 3;
 
-impl RandomRun {
-    fn new(seed: u64) -> RandomRun {
+impl RandomReplicaRun {
+    fn new(seed: u64) -> RandomReplicaRun {
         let mut world = World::with_topic(BROKERS, &[1, 2, 3]);
         world.config.replica_lag_time_max_ms = 500;
-        RandomRun {
+        RandomReplicaRun {
             world,
             prng: Prng::new(seed),
             waiting: Vec::new(),
@@ -39,8 +39,8 @@ impl RandomRun {
     }
 
     /// Brokers with three log directories, and replicas that move between them.
-    fn with_dirs(seed: u64) -> RandomRun {
-        let mut run = RandomRun::new(seed);
+    fn with_dirs(seed: u64) -> RandomReplicaRun {
+        let mut run = RandomReplicaRun::new(seed);
         (run.world.config.log_dirs, run.world.config.replica_fetch_max_bytes) = (3, 1);
         run.moves = Some(Prng::new(seed).fork("moves"));
         run
@@ -63,13 +63,13 @@ impl RandomRun {
     }
 
     fn any_broker(&mut self) -> i32 {
-        1 + i32::try_from(self.prng.below(3)).expect("a small number")
+        1 + i32::try_from(self.prng.next_below(3)).expect("a small number")
     }
 
     fn step(&mut self) {
         self.maybe_move();
-        match self.prng.below(21) {
-            0..8 => self.write(),
+        match self.prng.next_below(21) {
+            0..8 => self.produce(),
             8 | 9 => {
                 let milliseconds = self.prng.range(1, 400);
                 self.world.advance(milliseconds);
@@ -78,7 +78,7 @@ impl RandomRun {
             11 | 12 => self.restart(),
             13 => {
                 let (a, b) = (self.any_broker(), self.any_broker());
-                let link = match self.prng.below(4) {
+                let link = match self.prng.next_below(4) {
                     0 => (BrokerId(a), CONTROLLER),
                     1 => (CONTROLLER, BrokerId(b)),
                     _ => (BrokerId(a), BrokerId(b)),
@@ -105,10 +105,10 @@ impl RandomRun {
             _ => self.deliver_some(),
         }
         self.collect_responses();
-        self.check();
+        self.check_invariants();
     }
 
-    fn write(&mut self) {
+    fn produce(&mut self) {
         let broker = self.any_broker();
         if !self.world.is_up(broker) {
             return;
@@ -124,7 +124,7 @@ impl RandomRun {
 
     /// Delivers only a few messages, so that the next event interrupts others.
     fn deliver_some(&mut self) {
-        for _ in 0..self.prng.below(4) {
+        for _ in 0..self.prng.next_below(4) {
             self.world.deliver_next();
         }
     }
@@ -190,7 +190,7 @@ impl RandomRun {
     fn move_leadership(&mut self) {
         let candidates: Vec<BrokerId> =
             self.world.state(P0).isr.iter().copied().filter(|id| self.world.is_up(*id)).collect();
-        if let Some(leader) = self.prng.pick(&candidates).copied() {
+        if let Some(leader) = self.prng.choose(&candidates).copied() {
             self.world.change_partition(P0, |state| state.leader = Some(leader));
         }
     }
@@ -219,7 +219,7 @@ impl RandomRun {
         values
     }
 
-    fn check(&mut self) {
+    fn check_invariants(&mut self) {
         let up: Vec<i32> = (1..=BROKERS).filter(|broker| self.world.is_up(*broker)).collect();
         for broker in &up {
             let replica = self.world.replica(*broker);
@@ -261,15 +261,15 @@ impl RandomRun {
         }
         self.world.advance(10_000);
         self.collect_responses();
-        self.check();
+        self.check_invariants();
     }
 }
 
-fn run_seed(seed: u64, steps: u32) -> RandomRun {
-    run_steps(RandomRun::new(seed), seed, steps)
+fn run_seed(seed: u64, steps: u32) -> RandomReplicaRun {
+    run_steps(RandomReplicaRun::new(seed), seed, steps)
 }
 
-fn run_steps(mut run: RandomRun, seed: u64, steps: u32) -> RandomRun {
+fn run_steps(mut run: RandomReplicaRun, seed: u64, steps: u32) -> RandomReplicaRun {
     for _ in 0..steps {
         run.step();
     }
@@ -301,7 +301,7 @@ fn nothing_acknowledged_is_lost_and_replicas_agree_whatever_happens() {
 fn replicas_that_move_between_directories_keep_the_same_rules() {
     let mut moved = 0;
     for seed in 0..60 {
-        let run = run_steps(RandomRun::with_dirs(seed), seed, 300);
+        let run = run_steps(RandomReplicaRun::with_dirs(seed), seed, 300);
         let is_move = |event: &&EventKind| matches!(event, EventKind::LogDirChanged { .. });
         moved += (1..=BROKERS).map(|broker| run.world.events(broker).filter(is_move).count()).sum::<usize>();
         for node in run.world.nodes.values() {

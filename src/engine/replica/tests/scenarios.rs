@@ -16,7 +16,7 @@ fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() 
     assert_eq!((world.replica(3).log_end, world.replica(3).persisted_end, world.replica(1).high_watermark), (2, 0, 0));
     world.slow_disks.clear();
     world.run_until_idle();
-    let result = world.produce_response(token).expect("an answer");
+    let result = world.produce_response(token).expect("a response");
     assert_eq!((result.error_code, result.base_offset), (0, 0));
     assert_eq!(world.replica(1).high_watermark, 2);
     assert_eq!(world.log(1), world.log(3));
@@ -79,7 +79,7 @@ fn too_few_in_sync_replicas_refuse_a_write_and_freeze_the_high_watermark() {
     let events = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
     assert_eq!(events, 1, "the retries of a producer cause one event");
     world.set_config("min.insync.replicas", "1");
-    assert_eq!(world.replica(1).high_watermark, 1, "the new minimum lets it go on");
+    assert_eq!(world.replica(1).high_watermark, 1, "the new minimum lets it advance");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_deposed_leader_commits_nothing_with_the_new_min_isr() {
 fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let numbered = |sequence| {
-        let batch = BatchBuilder::new().producer(7, 0, sequence).value(100, b"v").build();
+        let batch = BatchBuilder::new().producer(7, 0, sequence).with_value(100, b"v").build();
         batch.expect("a batch")
     };
     world.produce_batch(1, -1, 30_000, &numbered(0));
@@ -139,7 +139,7 @@ fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
     assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
-    assert_eq!(world.replica(2).high_watermark, 0, "it has not heard of it yet");
+    assert_eq!(world.replica(2).high_watermark, 0, "it has not received it yet");
     world.kill(1);
     world.elect(2, &[2, 3]);
     assert_eq!((world.replica(2).log_end, world.replica(2).role), (1, ReplicaRole::Leader));
@@ -214,7 +214,7 @@ fn a_produce_that_loses_its_leader_gets_the_new_leader_and_its_address() {
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2, 3]);
-    let Some(Response::Produce(response)) = world.responses.remove(&token) else { panic!("an answer") };
+    let Some(Response::Produce(response)) = world.responses.remove(&token) else { panic!("a response") };
     let result = &response.responses[0].partition_responses[0];
     assert_eq!(ErrorCode::from_code(result.error_code), ErrorCode::NotLeaderOrFollower);
     assert_eq!((result.current_leader.leader_id.0, result.current_leader.leader_epoch), (2, 1));
@@ -241,7 +241,7 @@ fn parked_requests_continue_to_wait_when_the_leader_is_reelected() {
 fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let producer =
-        |sequence| BatchBuilder::new().producer(7, 0, sequence).value(NOW_MS, b"v").build().expect("a batch");
+        |sequence| BatchBuilder::new().producer(7, 0, sequence).with_value(NOW_MS, b"v").build().expect("a batch");
     let first = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
     assert_eq!(world.produce_response(first).map(|result| result.base_offset), Some(0));
@@ -284,7 +284,7 @@ fn invalid_produce_requests_are_rejected_with_kafkas_codes() {
     let mut produce_error = |version, topic: TopicProduceData| {
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
         let token = world.submit(1, version, Request::Produce(request));
-        error_code(world.produce_response(token)).expect("an answer at once")
+        error_code(world.produce_response(token)).expect("an immediate response")
     };
     let data =
         |records: Option<bytes::Bytes>| vec![PartitionProduceData::default().with_index(0).with_records(records)];
@@ -305,7 +305,7 @@ fn metadata_from_before_the_registration_makes_no_leader_and_deletes_no_log() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.advance(300);
-    let Process { broker_epoch, image, .. } = world.process(1).clone();
+    let QuorumProcess { broker_epoch, image, .. } = world.process(1).clone();
     world.kill(1);
     world.elect(2, &[2, 3]);
     world.recover(BrokerId(1), broker_epoch + 5_000, image);
@@ -342,21 +342,21 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
 
 /// Its journal may still have the deletion of the old log, which would apply to a new one with that id.
 #[test]
-fn no_log_is_given_the_identity_of_one_that_was_deleted() {
+fn the_id_of_a_deleted_log_is_not_reused() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let given = world.process(1).replicas.dirs.last_log();
+    let used_ids = world.process(1).replicas.dirs.last_log();
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.run_until_idle();
     assert!(!world.has_replica(1));
     let after =
-        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreLosses::default()));
-    assert_eq!((given > 0, after.expect("a readable store").dirs.last_log()), (true, given));
+        world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
+    assert_eq!((used_ids > 0, after.expect("a readable store").dirs.last_log()), (true, used_ids));
 }
 
 #[test]
-fn a_reassignment_moves_the_records_and_the_old_replica_goes() {
+fn a_reassignment_moves_the_records_and_deletes_the_old_replica() {
     let mut world = World::with_topic(3, &[1, 2]);
     world.set_config("min.insync.replicas", "1");
     world.produce(1, -1, &["a"]);
@@ -401,7 +401,7 @@ fn a_fetch_response_of_an_earlier_leader_epoch_is_ignored() {
     world.produce(1, 1, &["a"]);
     world.fixture.without_metadata.insert(BrokerId(1));
     world.change_partition(P0, |state| state.leader_epoch += 1);
-    assert!(world.deliver_next(), "the answer with the record");
+    assert!(world.deliver_next(), "the response with the record");
     assert_eq!(world.replica(2).log_end, 0);
     world.catch_up_metadata(1);
     world.run_until_idle();
@@ -409,7 +409,7 @@ fn a_fetch_response_of_an_earlier_leader_epoch_is_ignored() {
 }
 
 #[test]
-fn a_restarted_broker_remembers_its_high_watermark_as_far_as_it_was_written_down() {
+fn a_restarted_broker_recovers_its_checkpointed_high_watermark() {
     let mut world = World::with_topic(1, &[1]);
     world.produce(1, -1, &["a", "b", "c"]);
     world.advance(1_500);
@@ -520,9 +520,9 @@ fn a_full_store_stops_the_fetchers_until_it_has_capacity() {
     world.run_until_idle();
     world.produce(1, 1, &["b"]);
     world.advance(300);
-    assert_eq!(world.replica(2).log_end, 1, "what was under way came in");
+    assert_eq!(world.replica(2).log_end, 1, "the fetch in flight has arrived");
     world.store_mut(2).full = false;
-    world.step(BrokerId(2), |replicas, cx, rpc, env| replicas.on_store_capacity(cx, rpc, env));
+    world.step(BrokerId(2), |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
     world.run_until_idle();
     assert_eq!(world.replica(2).log_end, 2);
 }
@@ -542,8 +542,8 @@ fn an_idle_fetch_names_no_partitions() {
         }
         for (_, _, message) in &world.messages {
             named += match &message.body {
-                PeerBody::Request(PeerRequest::ReplicaFetch(fetch)) => fetch.partitions.len(),
-                PeerBody::Response(PeerResponse::ReplicaFetch(result)) => result.partitions.len(),
+                PeerMessageBody::Request(PeerRequest::ReplicaFetch(fetch)) => fetch.partitions.len(),
+                PeerMessageBody::Response(PeerResponse::ReplicaFetch(result)) => result.partitions.len(),
                 _ => 0,
             };
         }
@@ -598,7 +598,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
         .messages
         .iter()
         .filter_map(|(_, _, message)| match &message.body {
-            PeerBody::Request(PeerRequest::AlterPartition(request)) => Some(request.partitions.len()),
+            PeerMessageBody::Request(PeerRequest::AlterPartition(request)) => Some(request.partitions.len()),
             _ => None,
         })
         .collect();
@@ -638,7 +638,7 @@ fn a_follower_that_kept_up_is_caught_up_at_the_time_of_its_last_fetch() {
     let at = Instant::from_millis;
     let mut progress = leader::FollowerProgress::default();
     progress.update_fetch_state(at(100), 5, 0, 1, 5);
-    assert!(progress.is_caught_up(5, at(90_000), 1_000), "whoever has everything does not lag");
+    assert!(progress.is_caught_up(5, at(90_000), 1_000), "a follower with all records does not lag");
     progress.is_active_in_session = true;
     progress.before_append(5, Some(at(2_000)));
     assert!(progress.is_caught_up(6, at(2_900), 1_000));

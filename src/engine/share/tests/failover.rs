@@ -1,6 +1,6 @@
 //! Tests crashes of leaders and coordinators: stored acknowledgements stay valid.
 
-use super::{GROUP, Member, TOPIC};
+use super::{GROUP, TOPIC, TestShareMember};
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::txn::tests::world::{FAKE_PEER, World};
 use kafkarium_protocol::error::ErrorCode;
@@ -15,7 +15,7 @@ fn state_coordinator(world: &World, number: i32) -> i32 {
 /// A member accepts one record of three and releases another; then a broker crashes.
 fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
     let mut world = World::with_shares(3);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     world.produce_records(0, 3);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 2, 1)]);
@@ -25,7 +25,7 @@ fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
     world.advance(3_000);
     world.start(victim);
     world.advance(3_000);
-    let mut b = Member::new("b");
+    let mut b = TestShareMember::new("b");
     let mut acquired = Vec::new();
     for _ in 0..20 {
         acquired.extend(b.fetch(&mut world, 0, &[]).1);
@@ -56,7 +56,7 @@ fn accepted_records_survive_a_crash_of_the_share_coordinator() {
 #[test]
 fn the_state_is_on_several_brokers() {
     let mut world = World::with_shares(3);
-    Member::new("a").join(&mut world);
+    TestShareMember::new("a").join(&mut world);
     let topic = world.image().topic_by_name(SHARE_TOPIC).expect("the topic");
     assert!(topic.partitions.values().all(|partition| partition.replicas.len() == 3));
 }
@@ -66,7 +66,7 @@ fn a_leader_that_has_a_successor_cannot_write() {
     use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
     use kafkarium_protocol::share_state::{ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(3);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     world.produce_records(0, 1);
     a.fetch(&mut world, 0, &[]);
@@ -102,7 +102,7 @@ fn a_state_begins_when_its_coordinator_knows_the_topic() {
     use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
     use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(1);
-    Member::new("a").join(&mut world);
+    TestShareMember::new("a").join(&mut world);
     let mut operation = |partition| {
         let operation = ShareStateOp::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };

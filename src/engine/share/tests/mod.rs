@@ -1,5 +1,5 @@
-//! Brokers with share groups: requests go in as clients send them, and every answer goes over the wire in its version.
-//! `failover.rs` has what leaders and coordinators leave behind when they die.
+//! Brokers with share groups: requests go in as clients send them, and every response is encoded in its version.
+//! `failover.rs` tests crashes of leaders and coordinators.
 
 mod failover;
 mod offsets;
@@ -24,16 +24,16 @@ const GROUP_KEY_TYPE: i8 = 0;
 type AcquiredRanges = Vec<(i64, i64, i16)>;
 
 /// A member of a share group.
-struct Member {
+struct TestShareMember {
     id: String,
     epoch: i32,
     session_epoch: i32,
     assigned: Vec<PartitionId>,
 }
 
-impl Member {
-    fn new(id: &str) -> Member {
-        Member { id: id.to_owned(), epoch: 0, session_epoch: 0, assigned: Vec::new() }
+impl TestShareMember {
+    fn new(id: &str) -> TestShareMember {
+        TestShareMember { id: id.to_owned(), epoch: 0, session_epoch: 0, assigned: Vec::new() }
     }
 
     fn heartbeat_request(&self) -> m::ShareGroupHeartbeatRequest {
@@ -174,7 +174,7 @@ impl World {
 
     /// Writes a batch with this many records.
     fn produce_records(&mut self, number: i32, count: usize) {
-        let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.value(1, b"v"));
+        let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.with_value(1, b"v"));
         let batch = builder.build().expect("a batch").to_bytes();
         let data = m::produce_request::PartitionProduceData::default().with_index(number).with_records(Some(batch));
         let data = m::produce_request::TopicProduceData::default()
@@ -190,7 +190,7 @@ impl World {
 #[test]
 fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (Member::new("a"), Member::new("b"));
+    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
     a.join(&mut world);
     assert_eq!(a.assigned.len(), 2);
     b.join(&mut world);
@@ -211,7 +211,7 @@ fn members_share_a_partition_and_each_record_goes_to_one_of_them() {
 #[test]
 fn a_fetch_waits_for_records_and_a_lock_ends() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (Member::new("a"), Member::new("b"));
+    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
     a.join(&mut world);
     let waits = a.begin_fetch(&mut world, 1, &[], 5_000);
     world.advance(500);
@@ -233,7 +233,7 @@ fn a_fetch_waits_for_records_and_a_lock_ends() {
 #[test]
 fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (Member::new("a"), Member::new("b"));
+    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
     a.join(&mut world);
     world.produce_records(0, 2);
     a.session_epoch = 7;
@@ -265,7 +265,7 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
 #[test]
 fn a_session_ends_with_the_connection_that_it_began_on() {
     let mut world = World::with_shares(1);
-    let (mut a, mut b) = (Member::new("a"), Member::new("b"));
+    let (mut a, mut b) = (TestShareMember::new("a"), TestShareMember::new("b"));
     a.join(&mut world);
     world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);
@@ -286,7 +286,7 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
 #[test]
 fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     let mut world = World::with_shares(1);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![text("share")]);
     let response = call!(world => 1, ListGroups, 5, list);
@@ -313,7 +313,7 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     world.advance(11_000);
     assert_eq!(world.delete_group(), ErrorCode::None);
     assert_eq!(world.delete_group(), ErrorCode::GroupIdNotFound);
-    assert!(world.process(1).share_states().shards().all(|shard| shard.states().is_empty()));
+    assert!(world.process(1).share_coordinators().shards().all(|shard| shard.states().is_empty()));
     assert_eq!(a.heartbeat(&mut world), ErrorCode::GroupIdNotFound);
 }
 
@@ -331,9 +331,11 @@ impl World {
     }
 
     /// The stored state of a partition.
-    fn stored_state(&self, number: i32) -> Option<crate::share::record::ShareState> {
+    fn stored_state(&self, number: i32) -> Option<crate::share::record::StoredShareState> {
         let key = crate::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
-        let of = |id: i32| self.process(id).share_states().shards().find_map(|shard| shard.states().get(&key).cloned());
+        let of = |id: i32| {
+            self.process(id).share_coordinators().shards().find_map(|shard| shard.states().get(&key).cloned())
+        };
         self.alive().into_iter().find_map(of)
     }
 }

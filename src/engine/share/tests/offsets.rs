@@ -1,6 +1,6 @@
 //! Tests requests for the offsets of a share group, and changes of them while it has no members.
 
-use super::{GROUP, GROUP_KEY_TYPE, Member, TOPIC};
+use super::{GROUP, GROUP_KEY_TYPE, TOPIC, TestShareMember};
 use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
@@ -48,7 +48,7 @@ impl World {
 }
 
 /// Leaves the group, and ends its session.
-fn leave(world: &mut World, mut member: Member) {
+fn leave(world: &mut World, mut member: TestShareMember) {
     member.epoch = -1;
     assert_eq!(member.heartbeat(world), ErrorCode::None);
     for broker in world.alive() {
@@ -69,7 +69,7 @@ fn offsets_are_set_of_a_group_that_does_not_exist_yet() {
     assert_eq!(world.set_offset(9, 2), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(world.set_offset(0, 2), ErrorCode::None);
     assert_eq!(world.offsets(), [(0, 2, -1)]);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(2, 3, 1)]);
 }
@@ -77,7 +77,7 @@ fn offsets_are_set_of_a_group_that_does_not_exist_yet() {
 #[test]
 fn offsets_are_described_set_and_deleted() {
     let mut world = World::with_shares(3);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     assert_eq!(world.offsets(), [(0, -1, -1), (1, -1, -1)]);
     world.produce_records(0, 4);
@@ -88,7 +88,7 @@ fn offsets_are_described_set_and_deleted() {
     leave(&mut world, a);
     assert_eq!(world.set_offset(0, 2), ErrorCode::None);
     assert_eq!(world.set_offset(9, 2), ErrorCode::UnknownTopicOrPartition);
-    let mut b = Member::new("b");
+    let mut b = TestShareMember::new("b");
     b.join(&mut world);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(2, 3, 1)]);
     leave(&mut world, b);
@@ -100,7 +100,7 @@ fn offsets_are_described_set_and_deleted() {
     let response = call!(world => coordinator, DeleteShareGroupOffsets, 0, request);
     assert_eq!((response.error_code, response.responses[0].error_code), (0, 0));
     assert_eq!(world.offsets(), []);
-    let mut c = Member::new("c");
+    let mut c = TestShareMember::new("c");
     c.join(&mut world);
     assert_eq!(c.fetch(&mut world, 0, &[]).1, [(0, 3, 1)], "from the beginning");
 }
@@ -109,7 +109,7 @@ fn offsets_are_described_set_and_deleted() {
 #[test]
 fn a_coordinator_that_cannot_commit_changes_no_state() {
     let mut world = World::with_shares(3);
-    let mut a = Member::new("a");
+    let mut a = TestShareMember::new("a");
     a.join(&mut world);
     world.produce_records(0, 4);
     a.fetch(&mut world, 0, &[]);

@@ -111,7 +111,7 @@ pub struct InitProducerParams {
 
 /// The result of an InitProducerId.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum InitOutcome {
+pub enum InitProducerOutcome {
     /// The producer is ready when this state is committed.
     Ready(TransactionMetadata),
     /// The open transaction is aborted first; the client has to retry.
@@ -182,13 +182,13 @@ impl TransactionMetadata {
     /// # Errors
     /// `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS` while a transaction ends, `COORDINATOR_LOAD_IN_PROGRESS` while no
     /// producer id is available.
-    pub fn init(
+    pub fn init_producer(
         &self,
         init: InitProducerParams,
         now_ms: i64,
         next_id: ProducerIdSource,
-    ) -> Result<InitOutcome, ErrorCode> {
-        let is_ours = |(id, epoch): (i64, i16)| {
+    ) -> Result<InitProducerOutcome, ErrorCode> {
+        let is_same_producer = |(id, epoch): (i64, i16)| {
             self.producer_epoch == NO_EPOCH
                 || id == self.producer_id
                 || (id == self.previous_producer_id && is_epoch_exhausted(epoch))
@@ -198,8 +198,8 @@ impl TransactionMetadata {
             TransactionStatus::PrepareAbort | TransactionStatus::PrepareCommit => {
                 Err(ErrorCode::ConcurrentTransactions)
             }
-            _ if !init.expected.is_none_or(is_ours) => Err(ErrorCode::ProducerFenced),
-            TransactionStatus::Ongoing => self.fence(now_ms, next_id).map(InitOutcome::AbortFirst),
+            _ if !init.expected.is_none_or(is_same_producer) => Err(ErrorCode::ProducerFenced),
+            TransactionStatus::Ongoing => self.fence(now_ms, next_id).map(InitProducerOutcome::AbortFirst),
             TransactionStatus::Empty | TransactionStatus::CompleteAbort | TransactionStatus::CompleteCommit => {
                 let is_last = init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
                 let ready = TransactionMetadata {
@@ -212,7 +212,7 @@ impl TransactionMetadata {
                     ..self.clone()
                 };
                 if is_epoch_exhausted(self.producer_epoch) && is_last {
-                    return Ok(InitOutcome::Ready(TransactionMetadata {
+                    return Ok(InitProducerOutcome::Ready(TransactionMetadata {
                         producer_id: next_producer_id_from(next_id)?,
                         previous_producer_id: self.producer_id,
                         producer_epoch: 0,
@@ -221,7 +221,7 @@ impl TransactionMetadata {
                     }));
                 }
                 let (producer_epoch, last_producer_epoch) = self.next_epoch(init.expected)?;
-                Ok(InitOutcome::Ready(TransactionMetadata { producer_epoch, last_producer_epoch, ..ready }))
+                Ok(InitProducerOutcome::Ready(TransactionMetadata { producer_epoch, last_producer_epoch, ..ready }))
             }
         }
     }
@@ -298,7 +298,7 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// As [`TransactionMetadata::add_partitions`].
-    pub fn verify(
+    pub fn verify_partition(
         &self,
         (producer_id, producer_epoch): (i64, i16),
         partition: &TopicPartition,
@@ -313,7 +313,12 @@ impl TransactionMetadata {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING`, `PRODUCER_FENCED`, `CONCURRENT_TRANSACTIONS`, `INVALID_TXN_STATE`, or
     /// `COORDINATOR_LOAD_IN_PROGRESS` while no producer id is available.
-    pub fn end(&self, end: EndTxnParams, now_ms: i64, next_id: ProducerIdSource) -> Result<EndTxnOutcome, ErrorCode> {
+    pub fn end_txn(
+        &self,
+        end: EndTxnParams,
+        now_ms: i64,
+        next_id: ProducerIdSource,
+    ) -> Result<EndTxnOutcome, ErrorCode> {
         if end.client_version >= EPOCH_BUMP_VERSION {
             self.end_v2(end, now_ms, next_id)
         } else {

@@ -19,7 +19,7 @@ fn an_open_transaction_continues_under_the_next_coordinator() {
     world.advance(1_500);
     let next = world.coordinator();
     assert!(next != dead);
-    assert_eq!(states(&world), before, "the next coordinator knows what the last one knew");
+    assert_eq!(states(&world), before, "the next coordinator has the same state");
     assert_eq!(world.produce(12, producer, 0, 1, "b"), ErrorCode::None);
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
     world.wait_for_markers();
@@ -177,7 +177,7 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(write(&mut world), ErrorCode::None, "nothing is open: a coordinator that did not hear the answer");
+    assert_eq!(write(&mut world), ErrorCode::None, "nothing is open: a coordinator that lost the response");
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
     assert_eq!(write(&mut world), ErrorCode::InvalidProducerEpoch);
     assert_eq!(world.read_committed(0), (3, vec!["a".to_owned()]), "the second is open, and stays so");

@@ -22,7 +22,7 @@ const ID: &str = "payments";
 
 /// A producer with the id and epoch from the coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Producer {
+struct ProducerIdAndEpoch {
     id: i64,
     epoch: i16,
 }
@@ -51,25 +51,25 @@ impl World {
         panic!("no coordinator");
     }
 
-    fn try_init(&mut self, expected: Option<Producer>) -> Result<Producer, ErrorCode> {
+    fn try_init_producer(&mut self, expected: Option<ProducerIdAndEpoch>) -> Result<ProducerIdAndEpoch, ErrorCode> {
         let coordinator = self.coordinator();
-        let given = expected.unwrap_or(Producer { id: -1, epoch: -1 });
+        let current = expected.unwrap_or(ProducerIdAndEpoch { id: -1, epoch: -1 });
         let init = m::InitProducerIdRequest::default()
             .with_transactional_id(Some(transactional_id()))
             .with_transaction_timeout_ms(self.fixture.transaction_timeout_ms)
-            .with_producer_id(m::ProducerId(given.id))
-            .with_producer_epoch(given.epoch);
+            .with_producer_id(m::ProducerId(current.id))
+            .with_producer_epoch(current.epoch);
         let response = call!(self => coordinator, InitProducerId, 4, init);
         match response.error_code {
-            0 => Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch }),
+            0 => Ok(ProducerIdAndEpoch { id: response.producer_id.0, epoch: response.producer_epoch }),
             code => Err(error(code)),
         }
     }
 
     /// Initializes a producer, with as many retries as necessary.
-    fn init(&mut self) -> Producer {
+    fn init(&mut self) -> ProducerIdAndEpoch {
         for _ in 0..100 {
-            match self.try_init(None) {
+            match self.try_init_producer(None) {
                 Ok(producer) => return producer,
                 Err(
                     ErrorCode::CoordinatorLoadInProgress
@@ -83,12 +83,12 @@ impl World {
         panic!("no producer");
     }
 
-    fn add_partitions(&mut self, producer: Producer, partitions: &[i32]) -> ErrorCode {
-        let token = self.send_add(producer, partitions);
-        self.add_result(token)
+    fn add_partitions(&mut self, producer: ProducerIdAndEpoch, partitions: &[i32]) -> ErrorCode {
+        let token = self.send_add_partitions(producer, partitions);
+        self.add_partitions_result(token)
     }
 
-    fn send_add(&mut self, producer: Producer, partitions: &[i32]) -> u64 {
+    fn send_add_partitions(&mut self, producer: ProducerIdAndEpoch, partitions: &[i32]) -> u64 {
         let coordinator = self.coordinator();
         let topic = AddPartitionsToTxnTopic::default()
             .with_name(m::TopicName(text(TOPIC)))
@@ -101,12 +101,17 @@ impl World {
         self.send_to(coordinator, 3, Request::AddPartitionsToTxn(add))
     }
 
-    fn add_result(&mut self, token: u64) -> ErrorCode {
-        let Response::AddPartitionsToTxn(response) = self.wait_for_response(token) else { panic!("an answer") };
+    fn add_partitions_result(&mut self, token: u64) -> ErrorCode {
+        let Response::AddPartitionsToTxn(response) = self.wait_for_response(token) else { panic!("a response") };
         error(response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code)
     }
 
-    fn end_txn(&mut self, version: i16, producer: Producer, commits: bool) -> (ErrorCode, Producer) {
+    fn end_txn(
+        &mut self,
+        version: i16,
+        producer: ProducerIdAndEpoch,
+        commits: bool,
+    ) -> (ErrorCode, ProducerIdAndEpoch) {
         let coordinator = self.coordinator();
         let end = m::EndTxnRequest::default()
             .with_transactional_id(transactional_id())
@@ -114,20 +119,34 @@ impl World {
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
         let response = call!(self => coordinator, EndTxn, version, end);
-        (error(response.error_code), Producer { id: response.producer_id.0, epoch: response.producer_epoch })
+        (error(response.error_code), ProducerIdAndEpoch { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
-    fn produce(&mut self, version: i16, producer: Producer, partition: i32, sequence: i32, value: &str) -> ErrorCode {
+    fn produce(
+        &mut self,
+        version: i16,
+        producer: ProducerIdAndEpoch,
+        partition: i32,
+        sequence: i32,
+        value: &str,
+    ) -> ErrorCode {
         let token = self.send_batch(version, producer, partition, sequence, value);
         self.produce_result(token)
     }
 
-    fn send_batch(&mut self, version: i16, producer: Producer, partition: i32, sequence: i32, value: &str) -> u64 {
+    fn send_batch(
+        &mut self,
+        version: i16,
+        producer: ProducerIdAndEpoch,
+        partition: i32,
+        sequence: i32,
+        value: &str,
+    ) -> u64 {
         let leader = self.leader(TOPIC, partition);
         let batch = BatchBuilder::new()
             .producer(producer.id, producer.epoch, sequence)
             .transactional()
-            .value(1_704_067_200_000, value.as_bytes())
+            .with_value(1_704_067_200_000, value.as_bytes())
             .build()
             .expect("a batch");
         let data = m::produce_request::PartitionProduceData::default()
@@ -145,7 +164,7 @@ impl World {
     }
 
     fn produce_result(&mut self, token: u64) -> ErrorCode {
-        let Response::Produce(response) = self.wait_for_response(token) else { panic!("an answer") };
+        let Response::Produce(response) = self.wait_for_response(token) else { panic!("a response") };
         error(response.responses[0].partition_responses[0].error_code)
     }
 
@@ -239,7 +258,7 @@ fn a_leader_rejects_records_of_an_unverified_transaction() {
     let producer = world.init();
     assert_eq!(world.produce(9, producer, 0, 0, "a"), ErrorCode::InvalidTxnState, "the partition was not added");
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::TransactionAbortable);
-    let unknown = Producer { id: producer.id + 1, epoch: 0 };
+    let unknown = ProducerIdAndEpoch { id: producer.id + 1, epoch: 0 };
     assert_eq!(world.produce(11, unknown, 0, 0, "a"), ErrorCode::InvalidProducerIdMapping);
     assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
     assert_eq!(world.produce(11, producer, 0, 0, "a"), ErrorCode::None);
@@ -252,12 +271,12 @@ fn records_of_a_transaction_are_taken_while_its_next_partition_is_added() {
     let producer = world.init();
     assert_eq!(world.add_partitions(producer, &[0]), ErrorCode::None);
     world.persist_budget = Some(0);
-    let added = world.send_add(producer, &[1]);
+    let added = world.send_add_partitions(producer, &[1]);
     let written = world.send_batch(9, producer, 0, 0, "a");
     assert!(!world.responses.contains_key(&added), "it is not committed yet");
     world.persist_budget = None;
     assert_eq!(world.produce_result(written), ErrorCode::None);
-    assert_eq!(world.add_result(added), ErrorCode::None);
+    assert_eq!(world.add_partitions_result(added), ErrorCode::None);
 }
 
 #[test]
@@ -283,9 +302,9 @@ fn version_two_adds_partitions_by_itself_and_bumps_the_epoch_at_each_end() {
     assert_eq!(world.produce(12, first, 0, 0, "a"), ErrorCode::None);
     assert_eq!(world.status(), TransactionStatus::Ongoing);
     let (result, second) = world.end_txn(5, first, true);
-    assert_eq!((result, second), (ErrorCode::None, Producer { epoch: 1, ..first }));
+    assert_eq!((result, second), (ErrorCode::None, ProducerIdAndEpoch { epoch: 1, ..first }));
     world.wait_for_markers();
-    assert_eq!(world.end_txn(5, first, true), (ErrorCode::None, second), "the answer was lost, and is given again");
+    assert_eq!(world.end_txn(5, first, true), (ErrorCode::None, second), "the response was lost, and is repeated");
     assert_eq!(world.produce(12, first, 0, 1, "late"), ErrorCode::InvalidProducerEpoch);
     assert_eq!(world.produce(12, second, 0, 0, "b"), ErrorCode::None);
     assert_eq!(world.end_txn(5, first, true).0, ErrorCode::ProducerFenced, "a late end ends nothing of what follows");
@@ -323,7 +342,7 @@ fn a_restarted_producer_aborts_the_transaction_of_its_predecessor() {
     let zombie = world.init();
     assert_eq!(world.add_partitions(zombie, &[0]), ErrorCode::None);
     assert_eq!(world.produce(9, zombie, 0, 0, "left"), ErrorCode::None);
-    assert_eq!(world.try_init(None), Err(ErrorCode::ConcurrentTransactions), "it is aborted first");
+    assert_eq!(world.try_init_producer(None), Err(ErrorCode::ConcurrentTransactions), "it is aborted first");
     let next = world.init();
     assert_eq!((next.id, next.epoch), (zombie.id, 2));
     assert_eq!(world.read_committed(0), (2, vec![]));

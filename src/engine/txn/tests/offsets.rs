@@ -20,7 +20,7 @@ impl World {
         panic!("no coordinator");
     }
 
-    fn commit_offset(&mut self, version: i16, producer: Producer, offset: i64) -> ErrorCode {
+    fn commit_offset(&mut self, version: i16, producer: ProducerIdAndEpoch, offset: i64) -> ErrorCode {
         let coordinator = self.group_coordinator();
         let partition = m::txn_offset_commit_request::TxnOffsetCommitRequestPartition::default()
             .with_committed_offset(offset)
@@ -39,7 +39,7 @@ impl World {
         error(response.topics[0].partitions[0].error_code)
     }
 
-    fn add_offsets(&mut self, producer: Producer) -> ErrorCode {
+    fn add_offsets(&mut self, producer: ProducerIdAndEpoch) -> ErrorCode {
         let coordinator = self.coordinator();
         let add = m::AddOffsetsToTxnRequest::default()
             .with_transactional_id(transactional_id())
@@ -69,7 +69,7 @@ impl World {
 }
 
 #[test]
-fn offsets_are_in_force_once_their_transaction_has_committed() {
+fn offsets_are_valid_once_their_transaction_has_committed() {
     let mut world = World::new(1);
     world.group_coordinator();
     let producer = world.init();
@@ -110,7 +110,7 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     let dead = world.group_coordinator();
     world.kill(dead);
     world.advance(1_500);
-    assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit), "the next coordinator knows of it");
+    assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit), "the next coordinator has it");
     for _ in 0..50 {
         match world.end_txn(5, producer, true).0 {
             ErrorCode::None => break,
@@ -128,7 +128,7 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     let second = world.group_coordinator();
     world.kill(second);
     world.advance(1_500);
-    assert_eq!(world.fetch_offset(true), Ok(5), "read anew from the log");
+    assert_eq!(world.fetch_offset(true), Ok(5), "reloaded from the log");
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
     world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
-    assert!(!world.process(dead).is_active_controller(), "or nobody could delete anything");
+    assert!(!world.process(dead).is_active_controller(), "otherwise no topic could be deleted");
     world.kill(dead);
     let any = world.alive()[0];
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
@@ -195,7 +195,7 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     let response = call!(world => any, CreateTopics, 7, create);
     assert_eq!(response.topics[0].error_code, 0);
     let leader = |world: &World| group::coordinator_of(world.image(), GROUP).map(|broker| broker.0);
-    assert_eq!(leader(&world), Some(dead), "nobody has taken over yet");
+    assert_eq!(leader(&world), Some(dead), "there is no new coordinator yet");
     world.group_coordinator();
     world.advance(500);
     assert_eq!(world.fetch_offset(false), Ok(-1));

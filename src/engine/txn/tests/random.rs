@@ -14,27 +14,27 @@ enum TransferOutcome {
     Unknown,
 }
 
-struct Bank {
+struct TransferWorkload {
     world: World,
     rng: Prng,
     dead: Option<i32>,
-    producer: Option<Producer>,
+    producer: Option<ProducerIdAndEpoch>,
     sequences: [i32; 2],
     /// Version 2 of the protocol, else 1.
     uses_v2: bool,
 }
 
-impl Bank {
-    fn new(seed: u64) -> Bank {
+impl TransferWorkload {
+    fn new(seed: u64) -> TransferWorkload {
         let mut world = World::new(3);
         world.fixture.transaction_timeout_ms = 60_000;
         let rng = Prng::new(seed);
-        Bank { world, rng, dead: None, producer: None, sequences: [0, 0], uses_v2: !seed.is_multiple_of(3) }
+        TransferWorkload { world, rng, dead: None, producer: None, sequences: [0, 0], uses_v2: !seed.is_multiple_of(3) }
     }
 
     /// Crashes or restarts a broker, or loses markers for a while.
     fn inject_fault(&mut self) {
-        match (self.rng.below(6), self.dead.take()) {
+        match (self.rng.next_below(6), self.dead.take()) {
             (0 | 1, None) => {
                 let victim = i32::try_from(self.rng.range(1, 3)).expect("one of three");
                 self.world.kill(victim);
@@ -55,7 +55,7 @@ impl Bank {
         self.world.advance(pause);
     }
 
-    fn producer(&mut self) -> Producer {
+    fn producer(&mut self) -> ProducerIdAndEpoch {
         if let Some(producer) = self.producer {
             return producer;
         }
@@ -67,7 +67,7 @@ impl Bank {
         producer
     }
 
-    fn begin(&mut self, producer: Producer) -> Result<(), ErrorCode> {
+    fn begin(&mut self, producer: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
         if self.uses_v2 {
             return Ok(());
         }
@@ -81,7 +81,7 @@ impl Bank {
         Err(ErrorCode::ConcurrentTransactions)
     }
 
-    fn write(&mut self, producer: Producer, partition: usize, value: &str) -> Result<(), ErrorCode> {
+    fn write(&mut self, producer: ProducerIdAndEpoch, partition: usize, value: &str) -> Result<(), ErrorCode> {
         let version = if self.uses_v2 { 12 } else { 11 };
         let number = i32::try_from(partition).expect("few");
         for _ in 0..30 {
@@ -102,7 +102,7 @@ impl Bank {
         Err(ErrorCode::RequestTimedOut)
     }
 
-    fn finish(&mut self, producer: Producer, commits: bool) -> TransferOutcome {
+    fn finish(&mut self, producer: ProducerIdAndEpoch, commits: bool) -> TransferOutcome {
         let outcome = if commits { TransferOutcome::Committed } else { TransferOutcome::Aborted };
         for _ in 0..30 {
             match self.world.end_txn(if self.uses_v2 { 5 } else { 3 }, producer, commits) {
@@ -131,7 +131,7 @@ impl Bank {
         let producer = self.producer();
         let value = format!("transfer {number}");
         let halves = self.begin(producer).and_then(|()| self.write(producer, 0, &value));
-        if self.rng.below(3) == 0 {
+        if self.rng.next_below(3) == 0 {
             self.inject_fault();
         }
         if halves.and_then(|()| self.write(producer, 1, &value)).is_err() {
@@ -139,7 +139,7 @@ impl Bank {
             self.producer = None;
             return TransferOutcome::Aborted;
         }
-        let commits = self.rng.below(4) > 0;
+        let commits = self.rng.next_below(4) > 0;
         self.finish(producer, commits)
     }
 
@@ -173,31 +173,31 @@ impl Bank {
 #[test]
 fn a_transfer_is_atomic_whichever_broker_crashes() {
     for seed in 0..12 {
-        let mut bank = Bank::new(seed);
+        let mut workload = TransferWorkload::new(seed);
         let mut outcomes = Vec::new();
         for number in 0..15 {
-            outcomes.push(bank.transfer(number));
-            bank.inject_fault();
+            outcomes.push(workload.transfer(number));
+            workload.inject_fault();
         }
-        bank.heal();
+        workload.heal();
         let mut accounts = Vec::new();
         for partition in [0, 1] {
-            let (_, values) = bank.world.read_committed(partition);
+            let (_, values) = workload.world.read_committed(partition);
             let found: BTreeSet<String> = values.iter().cloned().collect();
             assert_eq!(found.len(), values.len(), "seed {seed}: a half is there twice: {values:?}");
             accounts.push(found);
         }
         assert_eq!(accounts[0], accounts[1], "seed {seed}: money was made or lost");
         for (number, outcome) in outcomes.iter().enumerate() {
-            let is_there = accounts[0].contains(&format!("transfer {number}"));
+            let is_visible = accounts[0].contains(&format!("transfer {number}"));
             let expected = match outcome {
                 TransferOutcome::Committed => true,
                 TransferOutcome::Aborted => false,
-                TransferOutcome::Unknown => is_there,
+                TransferOutcome::Unknown => is_visible,
             };
-            assert_eq!(is_there, expected, "seed {seed}: transfer {number} was {outcome:?}");
+            assert_eq!(is_visible, expected, "seed {seed}: transfer {number} was {outcome:?}");
         }
         assert!(outcomes.contains(&TransferOutcome::Committed), "seed {seed}: nothing was ever committed");
-        bank.assert_nothing_hangs(seed);
+        workload.assert_nothing_hangs(seed);
     }
 }

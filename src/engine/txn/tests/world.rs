@@ -6,7 +6,7 @@ use crate::io::Input;
 use crate::test_cluster::{BrokerFixture, Envelope, TestCluster};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
-use kafkarium_protocol::peer::{PeerBody, PeerRequest};
+use kafkarium_protocol::peer::{PeerMessageBody, PeerRequest};
 
 /// A broker that is not in the cluster.
 pub(crate) const FAKE_PEER: BrokerId = BrokerId(9);
@@ -28,8 +28,8 @@ pub(crate) type World = TestCluster<TxnFixture>;
 
 impl BrokerFixture for TxnFixture {
     fn intercept(&mut self, envelope: Envelope) -> Option<Envelope> {
-        let is_marker = matches!(&envelope.2.body, PeerBody::Request(PeerRequest::WriteTxnMarkers(_)));
-        let is_verification = matches!(&envelope.2.body, PeerBody::Request(PeerRequest::AddPartitionsToTxn(_)));
+        let is_marker = matches!(&envelope.2.body, PeerMessageBody::Request(PeerRequest::WriteTxnMarkers(_)));
+        let is_verification = matches!(&envelope.2.body, PeerMessageBody::Request(PeerRequest::AddPartitionsToTxn(_)));
         match &mut self.late_markers {
             Some(late) if is_marker => late.push(envelope),
             _ if is_marker && self.lose_markers || is_verification && self.lose_verifications => {}

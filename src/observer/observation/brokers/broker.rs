@@ -5,10 +5,10 @@
 //!
 //! Not here: its replicas (`partitions`).
 
-use super::super::partition::Liveness;
-use super::super::partitions::BrokerLoad;
-use crate::meter::{RateMeter, SampleRing};
-use crate::view::{BrokerCard, BrokerState, FaultChip, NextWake, OutageSummary, QuorumRole};
+use super::super::partition::BrokerUpState;
+use super::super::partitions::BrokerPartitionCounts;
+use crate::meter::{RateMeter, TimeSeriesRing};
+use crate::view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, OutageSummary, QuorumRoleView};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumSnapshot};
 use kafkarium_protocol::ids::BrokerId;
@@ -78,17 +78,17 @@ pub(crate) struct ObservedBroker {
     #[serde(with = "crate::once::option")]
     pub(crate) quorum: Option<Arc<QuorumSnapshot>>,
     broker_epoch: Option<i64>,
-    next_wake: Option<NextWake>,
+    next_wake: Option<NextBrokerTimer>,
     /// Bytes and records from producers since its start, and bytes to consumers.
     #[serde(rename = "taken")]
     pub(crate) traffic_totals: (u64, u64, u64),
     bytes_in: RateMeter,
     bytes_out: RateMeter,
-    in_history: SampleRing<u64>,
-    out_history: SampleRing<u64>,
+    in_history: TimeSeriesRing<u64>,
+    out_history: TimeSeriesRing<u64>,
     pub(crate) disk: Option<DiskUsage>,
     log_bytes: u64,
-    pub(crate) chips: Vec<FaultChip>,
+    pub(crate) chips: Vec<FaultBadge>,
     /// The time of its last snapshot, in milliseconds.
     #[serde(rename = "seen_at_ms")]
     pub(crate) snapshot_at_ms: u64,
@@ -117,8 +117,8 @@ impl ObservedBroker {
             traffic_totals: (0, 0, 0),
             bytes_in: RateMeter::default(),
             bytes_out: RateMeter::default(),
-            in_history: SampleRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
-            out_history: SampleRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
+            in_history: TimeSeriesRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
+            out_history: TimeSeriesRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
             disk: None,
             log_bytes: 0,
             chips: Vec::new(),
@@ -132,7 +132,7 @@ impl ObservedBroker {
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
             // The end of a controlled shutdown, or a kill while it is suspended, belongs to the same loss.
-            Some(loss) if is_outage && loss.back_at_ms.is_none() => loss.state = state.clone(),
+            Some(outage) if is_outage && outage.back_at_ms.is_none() => outage.state = state.clone(),
             _ if is_outage && !was_down => {
                 let last_election_ms = at_ms;
                 let state = state.clone();
@@ -161,7 +161,7 @@ impl ObservedBroker {
         self.state_event = start_event.or(self.state_event);
     }
 
-    /// Takes in its snapshot.
+    /// Applies its snapshot.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let at_ms = snapshot.at.as_millis();
         self.snapshot_at_ms = at_ms;
@@ -173,7 +173,7 @@ impl ObservedBroker {
             self.quorum = Some(Arc::new(snapshot.quorum.clone()));
         }
         self.next_wake =
-            snapshot.next_wake.map(|wake| NextWake { at_ms: wake.at.as_millis(), why: wake.reason.to_owned() });
+            snapshot.next_wake.map(|wake| NextBrokerTimer { at_ms: wake.at.as_millis(), why: wake.reason.to_owned() });
         self.traffic_totals = (snapshot.bytes_in, snapshot.records_in, snapshot.bytes_out);
         self.bytes_in.record(at_ms, snapshot.bytes_in);
         self.bytes_out.record(at_ms, snapshot.bytes_out);
@@ -207,31 +207,31 @@ impl ObservedBroker {
             return false;
         }
         if state == BrokerState::Running
-            && let Some(loss) = self.outage.as_mut().filter(|loss| loss.back_at_ms.is_none())
+            && let Some(outage) = self.outage.as_mut().filter(|outage| outage.back_at_ms.is_none())
         {
-            loss.back_at_ms = Some(at_ms);
+            outage.back_at_ms = Some(at_ms);
             self.is_back = true;
         }
         (self.state, self.since_ms) = (state, at_ms);
         true
     }
 
-    /// Notes that a partition it led has a new leader elsewhere.
+    /// Records that a partition it led has a new leader elsewhere.
     pub(crate) fn record_leader_change(&mut self, at_ms: u64) {
-        if let Some(loss) = self.outage.as_mut().filter(|loss| loss.back_at_ms.is_none()) {
-            loss.elected += 1;
-            loss.last_election_ms = loss.last_election_ms.max(at_ms);
+        if let Some(outage) = self.outage.as_mut().filter(|outage| outage.back_at_ms.is_none()) {
+            outage.elected += 1;
+            outage.last_election_ms = outage.last_election_ms.max(at_ms);
         }
     }
 
-    pub(crate) fn liveness(&self) -> Liveness {
+    pub(crate) fn liveness(&self) -> BrokerUpState {
         match &self.state {
             BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
-                Liveness::Up { is_back: self.is_back }
+                BrokerUpState::Up { is_back: self.is_back }
             }
-            BrokerState::Starting => Liveness::Starting,
-            BrokerState::Suspended => Liveness::Suspended,
-            _ => Liveness::Dead,
+            BrokerState::Starting => BrokerUpState::Starting,
+            BrokerState::Suspended => BrokerUpState::Suspended,
+            _ => BrokerUpState::Dead,
         }
     }
 
@@ -256,37 +256,37 @@ impl ObservedBroker {
     }
 
     /// Bytes a second in and out.
-    pub(crate) fn rates(&self) -> (u64, u64) {
+    pub(crate) fn byte_rates(&self) -> (u64, u64) {
         if self.state.is_responsive() { (self.bytes_in.per_second(), self.bytes_out.per_second()) } else { (0, 0) }
     }
 
     /// Adds a sample to its histories: records a second if bytes are not known.
-    pub(crate) fn sample(&mut self, at_ms: u64, records: Option<u64>) {
-        let (bytes_in, bytes_out) = self.rates();
+    pub(crate) fn sample_rates(&mut self, at_ms: u64, records: Option<u64>) {
+        let (bytes_in, bytes_out) = self.byte_rates();
         self.in_history.push(at_ms, records.unwrap_or(bytes_in));
         self.out_history.push(at_ms, bytes_out);
     }
 
     /// When the controller will fence it if nothing changes.
     pub(crate) fn fence_at_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
-        let loss = self.outage.as_ref().filter(|loss| loss.back_at_ms.is_none())?;
-        let is_silent = !matches!(loss.state, BrokerState::Stopped | BrokerState::Stopping);
-        let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= loss.at_ms);
+        let outage = self.outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
+        let is_silent = !matches!(outage.state, BrokerState::Stopped | BrokerState::Stopping);
+        let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= outage.at_ms);
         let is_due = is_silent && has_controller && self.fenced_at_ms.is_none();
-        is_due.then(|| ends_ms.unwrap_or(loss.at_ms + session_timeout_ms))
+        is_due.then(|| ends_ms.unwrap_or(outage.at_ms + session_timeout_ms))
     }
 
     pub(crate) fn outage_summary(&self, session_timeout_ms: u64, has_controller: bool) -> Option<OutageSummary> {
-        let loss = self.outage.as_ref()?;
+        let outage = self.outage.as_ref()?;
         Some(OutageSummary {
             broker: self.id,
-            at_ms: loss.at_ms,
-            state: loss.state.clone(),
-            elected: loss.elected,
-            took_ms: loss.last_election_ms - loss.at_ms,
+            at_ms: outage.at_ms,
+            state: outage.state.clone(),
+            elected: outage.elected,
+            took_ms: outage.last_election_ms - outage.at_ms,
             fence_at_ms: self.fence_at_ms(session_timeout_ms, has_controller),
-            back_at_ms: loss.back_at_ms,
-            is_clean: !loss.was_unclean,
+            back_at_ms: outage.back_at_ms,
+            is_clean: !outage.was_unclean,
         })
     }
 
@@ -308,12 +308,12 @@ impl ObservedBroker {
 
     pub(crate) fn to_card(
         &self,
-        share: BrokerLoad,
-        quorum: QuorumRole,
+        share: BrokerPartitionCounts,
+        quorum: QuorumRoleView,
         fence_at_ms: Option<u64>,
         samples: usize,
     ) -> BrokerCard {
-        let (bytes_in_per_s, bytes_out_per_s) = self.rates();
+        let (bytes_in_per_s, bytes_out_per_s) = self.byte_rates();
         let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, limit: None });
         let permille = |limit: u64| u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX);
         BrokerCard {

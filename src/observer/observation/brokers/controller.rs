@@ -2,9 +2,9 @@
 //!
 //! Not here: the details of the quorum (`quorum`).
 
-use super::super::{HostNote, Observer};
+use super::super::{HostEventDescription, Observer};
 use super::broker::ObservedBroker;
-use crate::view::{BrokerState, EventKind, QuorumRole};
+use crate::view::{BrokerState, QuorumRoleView, TimelineEventKind};
 use kafkarium_engine::observe;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -22,14 +22,14 @@ impl Observer {
         if found == self.controller {
             return;
         }
-        let at_ms = self.moment.at_ms;
+        let at_ms = self.time.at_ms;
         self.revision += 1;
         match (self.controller, found) {
             (Some(before), None) => {
                 self.no_controller_since_ms = Some(at_ms);
-                let cause = self.events.ongoing_fault_of(before).map(|fact| fact.event);
-                self.controller_lost = Some(self.record_host_event(HostNote {
-                    kind: EventKind::ControllerLost,
+                let cause = self.events.ongoing_fault_of(before).map(|event| event.event);
+                self.controller_lost = Some(self.record_host_event(HostEventDescription {
+                    kind: TimelineEventKind::ControllerLost,
                     text: format!("no controller: {before} was it"),
                     broker: Some(before),
                     cause,
@@ -48,7 +48,7 @@ impl Observer {
     pub fn on_controller_decision(&mut self) {
         self.no_controller_since_ms = None;
         if let Some(lost) = self.controller_lost.take() {
-            self.events.end(lost, self.moment.at_ms);
+            self.events.end(lost, self.time.at_ms);
         }
     }
 
@@ -57,18 +57,18 @@ impl Observer {
         self.controller
     }
 
-    pub(crate) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRole {
+    pub(crate) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRoleView {
         if self.controller == Some(broker.id) {
-            return QuorumRole::Controller;
+            return QuorumRoleView::Controller;
         }
         let is_candidate = broker.state.is_responsive()
             && broker.quorum.as_ref().is_some_and(|quorum| {
                 matches!(quorum.role, observe::QuorumRole::Candidate | observe::QuorumRole::Prospective)
             });
         match (is_candidate, self.voters().contains(&broker.id)) {
-            (true, _) => QuorumRole::Candidate,
-            (false, true) => QuorumRole::Voter,
-            (false, false) => QuorumRole::Observer,
+            (true, _) => QuorumRoleView::Candidate,
+            (false, true) => QuorumRoleView::Voter,
+            (false, false) => QuorumRoleView::Observer,
         }
     }
 

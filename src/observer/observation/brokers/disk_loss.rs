@@ -3,7 +3,7 @@
 //! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as long as it is recent.
 
 use super::super::Observer;
-use crate::view::{DiskLoss, EventKind, Explanation, ExplanationStep};
+use crate::view::{DiskLoss, Explanation, ExplanationStep, TimelineEventKind};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -32,54 +32,48 @@ impl Observer {
     pub(crate) fn record_disk_loss(
         &mut self,
         event: EventId,
-        of: PartitionId,
+        partition: PartitionId,
         from: i64,
         until: Option<i64>,
         certain: bool,
         permanent: bool,
     ) {
-        let known = DiskLossEntry {
-            at_ms: self.moment.at_ms,
-            event,
-            from,
-            until,
-            is_certain: certain,
-            is_permanent: permanent,
-        };
-        self.disk_losses.0.insert((event.broker, of), known);
+        let known =
+            DiskLossEntry { at_ms: self.time.at_ms, event, from, until, is_certain: certain, is_permanent: permanent };
+        self.disk_losses.0.insert((event.broker, partition), known);
     }
 
     /// The broker has fetched them again.
-    pub(crate) fn clear_disk_loss(&mut self, broker: BrokerId, of: PartitionId) {
-        self.disk_losses.0.remove(&(broker, of));
+    pub(crate) fn clear_disk_loss(&mut self, broker: BrokerId, partition: PartitionId) {
+        self.disk_losses.0.remove(&(broker, partition));
     }
 
     /// The worst recent loss: permanent losses come first, and certain ones before possible ones.
     fn worst_disk_loss(&self) -> Option<(&(BrokerId, PartitionId), &DiskLossEntry)> {
-        let is_recent = |known: &DiskLossEntry| self.moment.at_ms.saturating_sub(known.at_ms) < SHOWN_FOR_MS;
+        let is_recent = |known: &DiskLossEntry| self.time.at_ms.saturating_sub(known.at_ms) < SHOWN_FOR_MS;
         let recent =
             self.disk_losses.0.iter().filter(|(_, known)| is_recent(known) && (known.is_certain || known.is_permanent));
         recent.max_by_key(|(_, known)| (known.is_permanent, known.is_certain, known.at_ms))
     }
 
     pub(crate) fn disk_loss(&self) -> Option<DiskLoss> {
-        let ((broker, of), known) = self.worst_disk_loss()?;
-        let name = self.partitions.get(*of)?.name.clone();
+        let ((broker, partition), known) = self.worst_disk_loss()?;
+        let name = self.partitions.get(*partition)?.name.clone();
         let DiskLossEntry { from, until, is_certain, is_permanent, .. } = *known;
         Some(DiskLoss { broker: *broker, name, from, until, is_certain, is_permanent })
     }
 
     /// The causes of the disk loss in the headline.
     pub(crate) fn explain_disk_loss(&self) -> Option<Explanation> {
-        let ((broker, of), known) = self.worst_disk_loss()?;
-        let name = &self.partitions.get(*of)?.name;
+        let ((broker, partition), known) = self.worst_disk_loss()?;
+        let name = &self.partitions.get(*partition)?.name;
         let text = if known.is_permanent {
             format!("No other replica of {name} is complete: {broker} leads with what it has.")
         } else {
             format!("{broker} fetches them again from the leader of {name}, and joins the ISR when it has all.")
         };
-        let kind = if known.is_permanent { EventKind::RecordsLost } else { EventKind::DiskFault };
-        let next = ExplanationStep { at_ms: self.moment.at_ms, kind, text, expected: !known.is_permanent };
+        let kind = if known.is_permanent { TimelineEventKind::RecordsLost } else { TimelineEventKind::DiskFault };
+        let next = ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: !known.is_permanent };
         Some(self.build_explanation(
             format!("Why does {broker} lack records of {name}?"),
             Some(known.event),

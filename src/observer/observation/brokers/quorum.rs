@@ -4,23 +4,23 @@
 //! down keeps its last report. Whether two brokers can reach each other follows from the host's faults, never from a
 //! guess.
 //!
-//! Not here: the texts for metadata records (`record_words`), and the explanation (`why_quorum`).
+//! Not here: the texts for metadata records (`events/metadata_text`), and the explanation (`explain/quorum`).
 
 use super::super::Observer;
-use super::super::metadata_text::{TopicNames, describe_record};
+use super::super::metadata_text::{TopicNameResolver, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
-    Ballot, BrokerState, ElectionStatus, FaultKind, LeaderTerm, MetadataLine, NextWake, QuorumMessage, QuorumReach,
-    QuorumReplica, QuorumState, QuorumView, VoteRecord, VoteState,
+    BrokerState, CandidateVotes, ElectionStatus, FaultKind, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow,
+    NextBrokerTimer, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoteState,
 };
 use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
-use kafkarium_engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
+use kafkarium_engine::quorum::{MetadataLogEntry, PendingQuorumRequest, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::numbers::group_digits;
+use super::super::numbers::format_thousands;
 
 /// How many metadata records are kept as text.
 const RECORDS_MAX: usize = 64;
@@ -30,7 +30,7 @@ const TERMS_MAX: usize = 64;
 const VOTES_MAX: usize = 32;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct MetadataEntry {
+struct MetadataRecordText {
     epoch: i32,
     at_ms: u64,
     /// Shared, because each new record copies the list.
@@ -41,9 +41,9 @@ struct MetadataEntry {
 
 /// The metadata records, terms and voters that are retained beyond the last snapshots.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct QuorumHistory {
+pub(crate) struct ObservedQuorum {
     #[serde(with = "crate::once")]
-    records: Arc<BTreeMap<i64, MetadataEntry>>,
+    records: Arc<BTreeMap<i64, MetadataRecordText>>,
     #[serde(with = "crate::once")]
     terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
@@ -52,9 +52,9 @@ pub(crate) struct QuorumHistory {
     voters: Vec<BrokerId>,
 }
 
-impl QuorumHistory {
+impl ObservedQuorum {
     /// Its approximate size in memory, without the data that it shares with another.
-    pub(crate) fn unshared_bytes(&self, other: &QuorumHistory) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedQuorum) -> usize {
         let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
         let terms =
             if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<LeaderTerm>() };
@@ -63,18 +63,18 @@ impl QuorumHistory {
 
     /// Stores the voters. Returns whether they have changed.
     pub(crate) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
-        let are_others = self.voters != voters;
+        let has_changed = self.voters != voters;
         self.voters = voters.to_vec();
-        are_others
+        has_changed
     }
 
-    /// Takes in the metadata records that a broker reports.
-    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: TopicNames<'_>) {
-        let is_known = |one: &RecentRecord| {
+    /// Applies the metadata records that a broker reports.
+    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: TopicNameResolver<'_>) {
+        let is_known = |one: &MetadataLogEntry| {
             let known = self.records.get(&one.offset);
             known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
         };
-        let is_old = |one: &RecentRecord| {
+        let is_old = |one: &MetadataLogEntry| {
             self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| one.offset < *first)
         };
         if quorum.recent_records.iter().all(|one| is_known(one) || is_old(one)) {
@@ -91,7 +91,7 @@ impl QuorumHistory {
                     }
                 }
                 _ => {
-                    let line = MetadataEntry {
+                    let line = MetadataRecordText {
                         epoch: one.epoch,
                         at_ms,
                         text: describe_record(&one.record, names).into(),
@@ -150,7 +150,7 @@ fn is_participating(broker: &ObservedBroker) -> bool {
     broker.state.is_responsive() || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
 }
 
-fn to_standing(role: QuorumRole) -> QuorumState {
+fn to_quorum_state(role: QuorumRole) -> QuorumState {
     match role {
         QuorumRole::Unattached => QuorumState::Unattached,
         QuorumRole::Prospective => QuorumState::Prospective,
@@ -174,7 +174,7 @@ fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter:
         VoteRejection::Recovering => "its disk has lost something".to_owned(),
         VoteRejection::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
         VoteRejection::LogBehind { theirs, ours } if theirs.0 == ours.0 => {
-            format!("its log is longer: {} against {}", group_digits(ours.1), group_digits(theirs.1))
+            format!("its log is longer: {} against {}", format_thousands(ours.1), format_thousands(theirs.1))
         }
         VoteRejection::LogBehind { theirs, ours } => {
             format!("its log is newer: epoch {} against {}", ours.0, theirs.0)
@@ -187,7 +187,7 @@ fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter:
 }
 
 /// The offset where a log diverges from the leader's.
-fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
+fn divergence_offset(log: &QuorumMemberView, leader: &QuorumMemberView) -> Option<i64> {
     let from = log.log_start.max(leader.log_start);
     let until = log.log_end.min(leader.log_end);
     let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
@@ -202,10 +202,10 @@ fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64>
 }
 
 impl Observer {
-    /// Takes in what a broker reports of the quorum. Called before its metadata is adopted.
+    /// Applies what a broker reports of the quorum. Called before its metadata is adopted.
     pub(crate) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
-        let names = TopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
+        let names = TopicNameResolver { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
         self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
         for (id, ends_at) in &snapshot.sessions {
             if let Some(broker) = self.brokers.get_mut(id) {
@@ -219,7 +219,7 @@ impl Observer {
         }
     }
 
-    fn is_cut(&self, one: BrokerId, other: BrokerId) -> bool {
+    fn is_link_cut(&self, one: BrokerId, other: BrokerId) -> bool {
         let cut = self.faults.iter().filter(|fault| fault.active.kind == FaultKind::Cut);
         cut.into_iter().any(|fault| fault.active.links.iter().any(|link| [(one, other), (other, one)].contains(link)))
     }
@@ -227,35 +227,35 @@ impl Observer {
     /// How many voters a broker can reach, itself included if it votes.
     fn reachable_voters(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
         let is_reachable = |other: &&BrokerId| {
-            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_cut(one, **other))
+            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_link_cut(one, **other))
         };
         voters.iter().filter(is_reachable).count()
     }
 
-    fn quorum_reach(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReach {
+    fn quorum_reach(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReachability {
         // An observer needs the leader alone: it does not vote.
         let leader = self.controller.filter(|_| !voters.contains(&broker.id));
         let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
         match &broker.state {
-            BrokerState::Suspended => QuorumReach::Suspended,
-            _ if !is_participating(broker) => QuorumReach::Down,
-            _ if self.reachable_voters(broker.id, needed) > needed.len() / 2 => QuorumReach::Majority,
-            _ => QuorumReach::Minority,
+            BrokerState::Suspended => QuorumReachability::Suspended,
+            _ if !is_participating(broker) => QuorumReachability::Down,
+            _ if self.reachable_voters(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
+            _ => QuorumReachability::Minority,
         }
     }
 
-    fn quorum_replica(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReplica {
-        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_cut(broker.id, **voter));
-        let replica = QuorumReplica {
+    fn quorum_replica(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
+        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_link_cut(broker.id, **voter));
+        let replica = QuorumMemberView {
             cut_from: cut_from.copied().collect(),
-            ..QuorumReplica::unreported(broker.id, voters.contains(&broker.id), self.quorum_reach(broker, voters))
+            ..QuorumMemberView::unreported(broker.id, voters.contains(&broker.id), self.quorum_reach(broker, voters))
         };
         let Some(known) = &broker.quorum else { return replica };
         let leader = self.controller.and_then(|leader| self.quorum_snapshot(leader));
         let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
         let timer = known.timer.filter(|_| is_participating(broker));
-        QuorumReplica {
-            state: to_standing(known.role),
+        QuorumMemberView {
+            state: to_quorum_state(known.role),
             epoch: known.epoch,
             leader: known.leader,
             voted_for: known.voted_for,
@@ -265,7 +265,7 @@ impl Observer {
             epochs: known.epochs.clone(),
             snapshot_end: known.snapshot_end,
             failed_elections: known.failed_elections,
-            timer: timer.map(|timer| NextWake { at_ms: timer.at.as_millis(), why: timer.reason.to_owned() }),
+            timer: timer.map(|timer| NextBrokerTimer { at_ms: timer.at.as_millis(), why: timer.reason.to_owned() }),
             fetched_ms: fetched.map(|(_, _, at)| at.as_millis()),
             ..replica
         }
@@ -274,7 +274,7 @@ impl Observer {
     /// The quorum for the console.
     pub(crate) fn quorum_view(&self) -> QuorumView {
         let voters = self.voters();
-        let mut replicas: Vec<QuorumReplica> =
+        let mut replicas: Vec<QuorumMemberView> =
             self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
         replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
@@ -290,7 +290,7 @@ impl Observer {
             needed: voters.len() / 2 + 1,
             committed,
             ballots: self.ballots(&voters),
-            votes: self.vote_notes(),
+            votes: self.vote_history(),
             messages: self.quorum_messages(),
             terms: self.quorum.terms.to_vec(),
             records: self.metadata_lines(&replicas, committed),
@@ -306,12 +306,12 @@ impl Observer {
         voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).map(|known| known.epoch).max().unwrap_or(0)
     }
 
-    fn metadata_lines(&self, replicas: &[QuorumReplica], committed: i64) -> Vec<MetadataLine> {
+    fn metadata_lines(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
         // Uncommitted records of a former leader that are in no log any more are left out.
-        let is_held = |(offset, line): &(&i64, &MetadataEntry)| {
+        let is_held = |(offset, line): &(&i64, &MetadataRecordText)| {
             replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
         };
-        let to_view = |(offset, line): (&i64, &MetadataEntry)| MetadataLine {
+        let to_view = |(offset, line): (&i64, &MetadataRecordText)| MetadataRecordRow {
             offset: *offset,
             epoch: line.epoch,
             at_ms: line.at_ms,
@@ -333,14 +333,14 @@ impl Observer {
         candidates
     }
 
-    pub(crate) fn ballots(&self, voters: &[BrokerId]) -> Vec<Ballot> {
+    pub(crate) fn ballots(&self, voters: &[BrokerId]) -> Vec<CandidateVotes> {
         let candidates = self.candidates(voters);
         if !candidates.is_empty() {
             return candidates.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
         }
         let epoch = self.quorum_epoch(voters);
         let votes = self.count_votes(voters, epoch);
-        let ballot = |candidate: BrokerId| Ballot {
+        let ballot = |candidate: BrokerId| CandidateVotes {
             candidate,
             epoch,
             is_pre_vote: false,
@@ -350,7 +350,7 @@ impl Observer {
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
 
-    fn open_ballot(&self, candidate: BrokerId, known: &QuorumSnapshot, voters: &[BrokerId]) -> Ballot {
+    fn open_ballot(&self, candidate: BrokerId, known: &QuorumSnapshot, voters: &[BrokerId]) -> CandidateVotes {
         let is_pre_vote = known.role == QuorumRole::Prospective;
         let vote = |voter: BrokerId| {
             let is_requested = known.requests.iter().any(|(to, request)| {
@@ -360,15 +360,15 @@ impl Observer {
                 VoteState::Granted
             } else if known.votes_refused.contains(&voter) {
                 VoteState::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
-            } else if let Some(why) = self.unreachable_reason(candidate, voter) {
-                VoteState::Silent(why)
+            } else if let Some(reason) = self.unreachable_reason(candidate, voter) {
+                VoteState::Silent(reason)
             } else if is_requested {
                 VoteState::Requested
             } else {
                 VoteState::Unknown
             }
         };
-        Ballot {
+        CandidateVotes {
             candidate,
             epoch: election_epoch(known.epoch, is_pre_vote),
             is_pre_vote,
@@ -383,17 +383,17 @@ impl Observer {
         match &broker.state {
             BrokerState::Suspended => Some("suspended"),
             _ if !is_participating(broker) => Some("down"),
-            _ if from != to && self.is_cut(from, to) => Some("link is cut"),
+            _ if from != to && self.is_link_cut(from, to) => Some("link is cut"),
             _ => None,
         }
     }
 
     /// Why a voter refused, as it reports itself.
     fn rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
-        let is_it = |response: &&VoteDecision| {
+        let is_match = |response: &&VoteDecision| {
             (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
         };
-        let response = self.quorum_snapshot(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_it));
+        let response = self.quorum_snapshot(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_match));
         let rejection = response.and_then(|response| response.rejection);
         rejection.map_or_else(|| "refused".to_owned(), |rejection| describe_vote_rejection(rejection, candidate, voter))
     }
@@ -424,8 +424,8 @@ impl Observer {
         }
     }
 
-    fn vote_notes(&self) -> Vec<VoteRecord> {
-        let to_view = |voter: BrokerId, response: &VoteDecision| VoteRecord {
+    fn vote_history(&self) -> Vec<VoteHistoryEntry> {
+        let to_view = |voter: BrokerId, response: &VoteDecision| VoteHistoryEntry {
             at_ms: response.at.as_millis(),
             epoch: election_epoch(response.epoch, response.is_pre_vote),
             candidate: response.candidate,
@@ -436,7 +436,7 @@ impl Observer {
                 .map(|rejection| describe_vote_rejection(rejection, response.candidate, voter)),
         };
         let known = self.brokers.values().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
-        let mut notes: Vec<VoteRecord> = known
+        let mut notes: Vec<VoteHistoryEntry> = known
             .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |response| to_view(voter, response)))
             .collect();
         notes.sort_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
@@ -444,7 +444,7 @@ impl Observer {
         notes
     }
 
-    fn quorum_messages(&self) -> Vec<QuorumMessage> {
+    fn quorum_messages(&self) -> Vec<InFlightQuorumRequest> {
         let mut messages = Vec::new();
         for broker in self.brokers.values().filter(|broker| is_participating(broker)) {
             let Some(known) = &broker.quorum else { continue };
@@ -453,19 +453,19 @@ impl Observer {
                     PendingQuorumRequest::Vote { epoch, is_pre_vote } => {
                         let name = if *is_pre_vote { "PreVote" } else { "Vote" };
                         let epoch = election_epoch(*epoch, *is_pre_vote);
-                        (name, format!("epoch {epoch}, log end {}", group_digits(known.log_end)))
+                        (name, format!("epoch {epoch}, log end {}", format_thousands(known.log_end)))
                     }
                     PendingQuorumRequest::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
                     PendingQuorumRequest::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
-                    PendingQuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", group_digits(*offset))),
+                    PendingQuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", format_thousands(*offset))),
                     PendingQuorumRequest::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
                 };
                 let lost = self.unreachable_reason(broker.id, *to);
-                messages.push((request, QuorumMessage { from: broker.id, to: *to, name, detail, lost }));
+                messages.push((request, InFlightQuorumRequest { from: broker.id, to: *to, name, detail, lost }));
             }
         }
         messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
-        let mut messages: Vec<QuorumMessage> = messages.into_iter().map(|(_, message)| message).collect();
+        let mut messages: Vec<InFlightQuorumRequest> = messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
         messages.dedup();
         messages

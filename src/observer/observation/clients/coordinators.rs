@@ -5,9 +5,9 @@
 //! Not here: members, offsets and lag.
 
 use super::super::Observer;
-use super::super::partition::{BrokerLiveness, Liveness, liveness_of};
-use crate::view::{GroupsRequest, GroupsView, OpenTransaction, TransactionRow};
-use kafkarium_command::CompletionValue;
+use super::super::partition::{BrokerUpState, LivenessByBroker, liveness_of};
+use crate::view::{GroupsView, GroupsViewRequest, OpenTransaction, TransactionRow};
+use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_protocol::ids::BrokerId;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 const LONG_OPEN_MS: i64 = 1_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CoordinatedGroup {
+pub(crate) struct GroupOverview {
     pub(crate) name: Arc<str>,
     pub(crate) members: usize,
     /// How many partitions it has committed offsets for, by topic.
@@ -28,7 +28,7 @@ pub(crate) struct CoordinatedGroup {
 
 /// A transactional id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CoordinatedTransaction {
+pub(crate) struct ObservedTransaction {
     pub(crate) id: Arc<str>,
     pub(crate) producer_id: i64,
     /// Whether its transaction is open or ending.
@@ -42,7 +42,7 @@ pub(crate) struct CoordinatedTransaction {
     pub(crate) partitions: usize,
 }
 
-impl CoordinatedTransaction {
+impl ObservedTransaction {
     fn row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
         let open = self.is_open.then(|| OpenTransaction {
             for_ms: u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).unwrap_or(0),
@@ -58,9 +58,9 @@ impl CoordinatedTransaction {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CoordinatorSnapshots {
     #[serde(with = "crate::once::values")]
-    groups: BTreeMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
+    groups: BTreeMap<BrokerId, Arc<Vec<GroupOverview>>>,
     #[serde(with = "crate::once::values")]
-    transactions: BTreeMap<BrokerId, Arc<Vec<CoordinatedTransaction>>>,
+    transactions: BTreeMap<BrokerId, Arc<Vec<ObservedTransaction>>>,
     /// The records of share groups, by the leader of their partitions.
     #[serde(default, with = "crate::once::values")]
     pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
@@ -76,14 +76,14 @@ impl CoordinatorSnapshots {
         }
         let groups = snapshot.groups.iter().map(|group| {
             let committed = group.offsets.iter().map(|(topic, partitions)| (topic.to_string(), partitions.len()));
-            CoordinatedGroup {
+            GroupOverview {
                 name: Arc::clone(&group.group),
                 members: group.members.len(),
                 committed: committed.collect(),
             }
         });
         replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
-        let transactions = snapshot.transactions.iter().map(|transaction| CoordinatedTransaction {
+        let transactions = snapshot.transactions.iter().map(|transaction| ObservedTransaction {
             id: Arc::clone(&transaction.id),
             producer_id: transaction.state.producer_id,
             is_open: transaction.is_open(),
@@ -115,50 +115,50 @@ impl CoordinatorSnapshots {
     }
 
     /// How many transactional ids are known.
-    pub(crate) fn transactions_len(&self) -> usize {
+    pub(crate) fn transaction_count(&self) -> usize {
         self.transactions.values().map(|known| known.len()).sum()
     }
 
     /// The groups whose coordinator is up.
-    fn groups<'a>(&'a self, liveness: &'a BrokerLiveness) -> impl Iterator<Item = &'a CoordinatedGroup> {
+    fn groups<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a GroupOverview> {
         self.groups.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, groups)| groups.iter())
     }
 
     /// The transactional ids whose coordinator is up.
-    fn transactions<'a>(&'a self, liveness: &'a BrokerLiveness) -> impl Iterator<Item = &'a CoordinatedTransaction> {
+    fn transactions<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a ObservedTransaction> {
         self.transactions.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, known)| known.iter())
     }
 
-    pub(crate) fn group<'a>(&'a self, liveness: &'a BrokerLiveness, name: &str) -> Option<&'a CoordinatedGroup> {
+    pub(crate) fn group<'a>(&'a self, liveness: &'a LivenessByBroker, name: &str) -> Option<&'a GroupOverview> {
         self.groups(liveness).find(|group| *group.name == *name)
     }
 
     pub(crate) fn transaction<'a>(
         &'a self,
-        liveness: &'a BrokerLiveness,
+        liveness: &'a LivenessByBroker,
         id: &str,
-    ) -> Option<&'a CoordinatedTransaction> {
+    ) -> Option<&'a ObservedTransaction> {
         self.transactions(liveness).find(|known| *known.id == *id)
     }
 
     /// The transactional id that writes with a producer id.
-    pub(crate) fn transactional_id(&self, liveness: &BrokerLiveness, producer_id: i64) -> Option<Arc<str>> {
+    pub(crate) fn transactional_id(&self, liveness: &LivenessByBroker, producer_id: i64) -> Option<Arc<str>> {
         self.transactions(liveness).find(|known| known.producer_id == producer_id).map(|known| Arc::clone(&known.id))
     }
 
     /// The transactional ids with this prefix, at most `limit`, in order.
     pub(crate) fn transactional_id_completions(
         &self,
-        liveness: &BrokerLiveness,
+        liveness: &LivenessByBroker,
         start: &str,
         limit: usize,
-    ) -> Vec<CompletionValue> {
-        let mut found: Vec<&CoordinatedTransaction> =
+    ) -> Vec<CompletionCandidate> {
+        let mut found: Vec<&ObservedTransaction> =
             self.transactions(liveness).filter(|known| known.id.starts_with(start)).collect();
         found.sort_by(|a, b| a.id.cmp(&b.id));
-        let value = |known: &CoordinatedTransaction| {
+        let value = |known: &ObservedTransaction| {
             let note = if known.is_open { "open" } else { "no open transaction" };
-            CompletionValue { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
+            CompletionCandidate { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
         };
         found.into_iter().take(limit).map(value).collect()
     }
@@ -170,17 +170,17 @@ impl Observer {
         let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_up(&self.liveness, **broker));
         let mut all = known.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
         let (broker, known) = all.find(|(_, known)| *known.id == *id)?;
-        Some(known.row(broker, self.moment.wall_ms))
+        Some(known.row(broker, self.time.wall_ms))
     }
 
     /// The groups and transactional ids.
-    pub(crate) fn groups_view(&self, request: &GroupsRequest) -> GroupsView {
+    pub(crate) fn groups_view(&self, request: &GroupsViewRequest) -> GroupsView {
         let known = &self.coordinated.transactions;
         let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
-        let mut all: Vec<(BrokerId, &CoordinatedTransaction)> =
+        let mut all: Vec<(BrokerId, &ObservedTransaction)> =
             up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
         let transactional_ids = all.len();
-        sort_and_truncate(&mut all, request.row_count, self.moment.wall_ms);
+        sort_and_truncate(&mut all, request.row_count, self.time.wall_ms);
         let mut view = self.groups.view(request, &self.group_context());
         for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
             member.measured = self.flows.client_metrics(&member.client, &member.host);
@@ -191,7 +191,7 @@ impl Observer {
         }
         self.fill_share_partitions(&mut view);
         GroupsView {
-            transactions: all.iter().map(|(id, one)| one.row(*id, self.moment.wall_ms)).collect(),
+            transactions: all.iter().map(|(id, one)| one.row(*id, self.time.wall_ms)).collect(),
             transactional_ids,
             ..view
         }
@@ -200,12 +200,12 @@ impl Observer {
 
 /// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
 /// not jump.
-fn sort_and_truncate(all: &mut Vec<(BrokerId, &CoordinatedTransaction)>, count: usize, wall_ms: i64) {
-    let since = |one: &CoordinatedTransaction| {
-        let is_lasting = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
-        if is_lasting { one.started_at_ms } else { i64::MAX }
+fn sort_and_truncate(all: &mut Vec<(BrokerId, &ObservedTransaction)>, count: usize, wall_ms: i64) {
+    let since = |one: &ObservedTransaction| {
+        let is_long_open = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
+        if is_long_open { one.started_at_ms } else { i64::MAX }
     };
-    let order = |(_, one): &(BrokerId, &CoordinatedTransaction), (_, other): &(BrokerId, &CoordinatedTransaction)| {
+    let order = |(_, one): &(BrokerId, &ObservedTransaction), (_, other): &(BrokerId, &ObservedTransaction)| {
         (since(one), &one.id).cmp(&(since(other), &other.id))
     };
     // Rows out of view are not sorted, because this runs for every view.
@@ -223,8 +223,8 @@ fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>,
     }
 }
 
-fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
-    matches!(liveness_of(liveness, broker), Liveness::Up { .. })
+fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
+    matches!(liveness_of(liveness, broker), BrokerUpState::Up { .. })
 }
 
 /// `no members`, `1 member`, `2 members`.
@@ -240,8 +240,8 @@ pub(crate) fn format_member_count(count: usize) -> String {
 mod tests {
     use super::*;
 
-    fn known(id: &str, started_at_ms: Option<i64>) -> CoordinatedTransaction {
-        CoordinatedTransaction {
+    fn known(id: &str, started_at_ms: Option<i64>) -> ObservedTransaction {
+        ObservedTransaction {
             id: Arc::from(id),
             producer_id: 1,
             is_open: started_at_ms.is_some(),
@@ -255,7 +255,7 @@ mod tests {
     #[test]
     fn hanging_transactions_come_first_and_short_ones_keep_their_order() {
         let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
-        let mut all: Vec<(BrokerId, &CoordinatedTransaction)> = reported.iter().map(|one| (BrokerId(1), one)).collect();
+        let mut all: Vec<(BrokerId, &ObservedTransaction)> = reported.iter().map(|one| (BrokerId(1), one)).collect();
         sort_and_truncate(&mut all, 9, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a", "b"]);
         sort_and_truncate(&mut all, 3, 10_000);

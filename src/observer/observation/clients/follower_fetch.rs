@@ -2,29 +2,29 @@
 //!
 //! Invariant: the partition's leader has sent the consumer there, which is valid as long as it leads. A consumer that reads from the leader is left out.
 //!
-//! Deliberately not here: which replica is the nearest (`engine/api/fetch`).
+//! Not here: which replica is the nearest (`engine/api/fetch`).
 
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
 use crate::pipelines::client_traffic::ObservedClient;
-use crate::view::{EventKind, ExplanationStep, FollowerReader, GroupDetail, GroupMember};
+use crate::view::{ExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The follower that a client reads a partition from, if it is one.
-fn follower_of(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
+fn read_follower(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
     let state = &partition.state;
     client.read_replica(partition.id, state.leader_epoch).filter(|broker| state.leader != Some(*broker))
 }
 
 impl Observer {
     /// The consumers that read a partition from a follower, by client.
-    pub(crate) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerReader> {
+    pub(crate) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerFetchConsumer> {
         let readers = self.flows.clients().filter_map(|(key, client)| {
-            let broker = follower_of(client, partition)?;
+            let broker = read_follower(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
             let (client, host) = (key.client_id.clone(), key.host.clone());
-            Some(FollowerReader { client, host, broker, rack })
+            Some(FollowerFetchConsumer { client, host, broker, rack })
         });
         readers.collect()
     }
@@ -36,7 +36,7 @@ impl Observer {
         for one in &mut group.partitions {
             let Some(owners) = one.owner.and_then(|owner| members.get(owner)) else { continue };
             let Some(partition) = self.partitions.by_name(&one.name.topic, one.name.partition) else { continue };
-            one.follower = owners.iter().find_map(|client| follower_of(client, partition));
+            one.follower = owners.iter().find_map(|client| read_follower(client, partition));
         }
     }
 
@@ -53,7 +53,7 @@ impl Observer {
             let (names, reads) = (names.join(", "), if names.len() == 1 { "reads" } else { "read" });
             let text =
                 format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
-            ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::GroupStable, text, expected: false }
+            ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::GroupStable, text, expected: false }
         };
         by_broker.into_iter().map(step).collect()
     }

@@ -2,11 +2,11 @@
 //!
 //! Invariant: only reports of the current leader are used.
 
-use super::super::partition::{BrokerLiveness, ObservedPartition};
+use super::super::partition::{LivenessByBroker, ObservedPartition};
 use super::super::{ObservedPartitions, Observer};
 use super::coordinators::CoordinatorSnapshots;
-use crate::view::{GroupPartition, GroupsView, PartitionName, SharePartitionView};
-use kafkarium_command::predicate::ShareGroupStats;
+use crate::view::{GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
+use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
 
 impl Observer {
@@ -26,8 +26,8 @@ impl Observer {
         detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
     }
 
-    /// The facts about a share group for predicates; `None` if no leader reports it.
-    pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareGroupStats> {
+    /// The statistics of a share group for predicates; `None` if no leader reports it.
+    pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareRecordCounts> {
         sum_share_stats(&share_partitions(&self.coordinated, &self.partitions, &self.liveness, group))
     }
 }
@@ -36,7 +36,7 @@ impl Observer {
 fn share_partitions(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
-    liveness: &BrokerLiveness,
+    liveness: &LivenessByBroker,
     group: &str,
 ) -> Vec<SharePartitionView> {
     let reports = leader_reports(coordinated, partitions, liveness, group);
@@ -50,7 +50,7 @@ fn share_partitions(
 pub(crate) fn share_group_lag(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
-    liveness: &BrokerLiveness,
+    liveness: &LivenessByBroker,
     group: &str,
 ) -> Option<u64> {
     let unfinished_records =
@@ -62,7 +62,7 @@ pub(crate) fn share_group_lag(
 fn leader_reports<'a>(
     coordinated: &'a CoordinatorSnapshots,
     partitions: &'a ObservedPartitions,
-    liveness: &'a BrokerLiveness,
+    liveness: &'a LivenessByBroker,
     group: &'a str,
 ) -> impl Iterator<Item = (&'a SharePartitionSnapshot, &'a ObservedPartition)> {
     let all = coordinated.shares.iter().flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
@@ -72,17 +72,17 @@ fn leader_reports<'a>(
     })
 }
 
-fn empty_partition(name: PartitionName) -> GroupPartition {
+fn empty_partition(name: PartitionName) -> GroupPartitionView {
     let (committed, end, owner, behind_ms) = (None, None, None, None);
     let (follower, lag_history) = (None, Vec::new());
-    GroupPartition { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }
+    GroupPartitionView { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }
 }
 
 /// The number of records in each state over all partitions; `None` if none is known.
-pub fn sum_share_stats(partitions: &[SharePartitionView]) -> Option<ShareGroupStats> {
+pub fn sum_share_stats(partitions: &[SharePartitionView]) -> Option<ShareRecordCounts> {
     let sum =
         |of: fn(&SharePartitionView) -> u64| i64::try_from(partitions.iter().map(of).sum::<u64>()).unwrap_or(i64::MAX);
-    (!partitions.is_empty()).then(|| ShareGroupStats {
+    (!partitions.is_empty()).then(|| ShareRecordCounts {
         available: sum(|one| one.available),
         acquired: sum(|one| one.acquired),
         acknowledged: sum(|one| one.acknowledged),
@@ -91,7 +91,7 @@ pub fn sum_share_stats(partitions: &[SharePartitionView]) -> Option<ShareGroupSt
 }
 
 /// The offset after the last record, as the leader or the partition's high watermark reports it.
-fn end_of(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> i64 {
+fn share_end_offset(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> i64 {
     high_watermark.unwrap_or(snapshot.end).max(snapshot.end)
 }
 
@@ -100,7 +100,7 @@ fn unfinished_records(snapshot: &SharePartitionSnapshot, high_watermark: Option<
     let is_done =
         |of: &&ShareRecordRange| matches!(of.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
     let done: i64 = snapshot.ranges.iter().filter(is_done).map(|of| of.last + 1 - of.first).sum();
-    u64::try_from(end_of(snapshot, high_watermark) - snapshot.start - done).unwrap_or(0)
+    u64::try_from(share_end_offset(snapshot, high_watermark) - snapshot.start - done).unwrap_or(0)
 }
 
 /// A partition as its leader reports it.
@@ -109,7 +109,7 @@ pub fn to_share_partition(
     name: PartitionName,
     high_watermark: Option<i64>,
 ) -> SharePartitionView {
-    let end = end_of(snapshot, high_watermark);
+    let end = share_end_offset(snapshot, high_watermark);
     let mut ranges = snapshot.ranges.clone();
     let next = ranges.last().map_or(snapshot.start, |of| of.last + 1);
     if next < end {

@@ -5,18 +5,20 @@
 //!
 //! Not here: the ring buffer (`event_ring`).
 
-use super::super::numbers::group_digits;
-use super::super::partition::{EventRef, Liveness, liveness_of};
+use super::super::numbers::format_thousands;
+use super::super::partition::{BrokerUpState, EventRef, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
-use crate::view::{BrokerState, EventKind as TimelineKind, PartitionName, with_short_ids};
+use crate::view::{BrokerState, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
 use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
-use kafkarium_engine::observe::{ElectionReason, Event, EventId, EventKind, GroupEvent, QuorumRole, TruncationReason};
+use kafkarium_engine::observe::{
+    BrokerEvent, ElectionReason, EventId, EventKind, GroupEvent, QuorumRole, TruncationReason,
+};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
-/// The fact for the state of a broker's process; `None` if another event describes it better.
+/// The entry for the state of a broker's process; `None` if another event describes it better.
 pub(crate) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> Option<(TimelineKind, String)> {
     Some(match state {
         BrokerState::Killed => (TimelineKind::BrokerDied, format!("kill −9 broker {broker}")),
@@ -53,10 +55,10 @@ fn format_offsets(from: i64, until: Option<i64>) -> String {
 }
 
 /// Part of the text about a client without authorization.
-pub(crate) const NO_RIGHT: &str = "has no right to";
+pub(crate) const UNAUTHORIZED_TEXT: &str = "has no right to";
 
-/// The kind, text and subject of a fact.
-struct EventText {
+/// The kind, text and subject of an entry.
+struct EventDescription {
     kind: TimelineKind,
     text: String,
     broker: Option<BrokerId>,
@@ -64,19 +66,19 @@ struct EventText {
     is_ongoing: bool,
 }
 
-impl EventText {
-    fn new(kind: TimelineKind, text: String) -> EventText {
-        EventText { kind, text, broker: None, partition: None, is_ongoing: false }
+impl EventDescription {
+    fn new(kind: TimelineKind, text: String) -> EventDescription {
+        EventDescription { kind, text, broker: None, partition: None, is_ongoing: false }
     }
 
-    fn with_broker(self, broker: BrokerId) -> EventText {
-        EventText { broker: Some(broker), ..self }
+    fn with_broker(self, broker: BrokerId) -> EventDescription {
+        EventDescription { broker: Some(broker), ..self }
     }
 }
 
 impl Observer {
-    /// Takes in an event of a broker. Only events without a fact may be missing; for others, call [`Observer::record_event_gap`].
-    pub fn apply_event(&mut self, event: &Event) {
+    /// Applies an event of a broker. Only events without an entry may be missing; for others, call [`Observer::record_event_gap`].
+    pub fn apply_event(&mut self, event: &BrokerEvent) {
         let at_ms = event.at.as_millis();
         if !self.is_attached {
             let checked = self.rules.check_event(event);
@@ -114,9 +116,9 @@ impl Observer {
             EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
                 let (broker, name) = (event.id.broker, &partition.name);
                 let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
-                EventText {
+                EventDescription {
                     partition: Some((partition.id, name.clone())),
-                    ..EventText::new(TimelineKind::TopicChanged, text)
+                    ..EventDescription::new(TimelineKind::TopicChanged, text)
                 }
             }),
             EventKind::LogCleaned { partition, stats, .. } => {
@@ -124,9 +126,9 @@ impl Observer {
             }
             EventKind::ReassignmentDone { partition, replicas } => self.partitions.get(*partition).map(|partition| {
                 let text = format!("{} moved to {}", partition.name, format_ids(replicas));
-                EventText {
+                EventDescription {
                     partition: Some((partition.id, partition.name.clone())),
-                    ..EventText::new(TimelineKind::TopicChanged, text)
+                    ..EventDescription::new(TimelineKind::TopicChanged, text)
                 }
             }),
             EventKind::Group(payload) => self.on_group_event(event.id, payload),
@@ -140,7 +142,7 @@ impl Observer {
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
-        let Some(EventText { kind, text, broker, partition, is_ongoing }) = line else {
+        let Some(EventDescription { kind, text, broker, partition, is_ongoing }) = line else {
             self.events.link_cause(event.id, cause);
             return;
         };
@@ -149,14 +151,14 @@ impl Observer {
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
-    fn on_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventText> {
-        let mut recent = self.events.since(TimelineKind::Access, at_ms.saturating_sub(60_000));
+    fn on_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventDescription> {
+        let mut recent = self.events.of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
         let is_repeated = recent.any(|entry| entry.text() == text);
-        (!is_repeated).then(|| EventText::new(TimelineKind::Access, text).with_broker(broker))
+        (!is_repeated).then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
     }
 
     /// The line for records that a disk has lost, or that the broker has again.
-    fn on_log_damage(&mut self, event: &Event) -> Option<EventText> {
+    fn on_log_damage(&mut self, event: &BrokerEvent) -> Option<EventDescription> {
         match &event.kind {
             EventKind::LogDamaged { partition, from, until, is_certain, reason } => {
                 self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, false);
@@ -187,34 +189,46 @@ impl Observer {
     }
 
     /// A line about a replica that has lost records.
-    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: TimelineKind, what: &str) -> EventText {
+    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: TimelineKind, what: &str) -> EventDescription {
         let partition = self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
         let name = match &partition {
             Some((_, name)) => name.to_string(),
             None if id == PartitionId::METADATA => "the metadata log".to_owned(),
             None => "a partition".to_owned(),
         };
-        EventText { partition, ..EventText::new(kind, format!("{name} on {broker} {what}")) }.with_broker(broker)
+        EventDescription { partition, ..EventDescription::new(kind, format!("{name} on {broker} {what}")) }
+            .with_broker(broker)
     }
 
-    fn describe_compaction(&self, broker: BrokerId, partition: PartitionId, done: &CleanerStats) -> Option<EventText> {
+    fn describe_compaction(
+        &self,
+        broker: BrokerId,
+        partition: PartitionId,
+        done: &CleanerStats,
+    ) -> Option<EventDescription> {
         let partition = self.partitions.get(partition)?;
-        let number = |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), group_digits);
+        let number = |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), format_thousands);
         let (before, after) = (number(done.records_before), number(done.records_after));
         let text = format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
         let about = Some((partition.id, partition.name.clone()));
-        Some(EventText { partition: about, ..EventText::new(TimelineKind::TopicChanged, text) }.with_broker(broker))
+        Some(
+            EventDescription { partition: about, ..EventDescription::new(TimelineKind::TopicChanged, text) }
+                .with_broker(broker),
+        )
     }
 
-    fn on_group_event(&mut self, event: EventId, change: &GroupEvent) -> Option<EventText> {
+    fn on_group_event(&mut self, event: EventId, change: &GroupEvent) -> Option<EventDescription> {
         Some(match change {
             GroupEvent::Rebalancing { group, cause, .. } => {
                 self.groups.record_rebalance_event(group, event);
-                EventText::new(TimelineKind::GroupRebalances, format!("{group} rebalances: {}", with_short_ids(cause)))
+                EventDescription::new(
+                    TimelineKind::GroupRebalances,
+                    format!("{group} rebalances: {}", shorten_member_ids(cause)),
+                )
             }
             GroupEvent::Stable { group, generation, members } => {
                 let members = plural(i64::try_from(*members).unwrap_or(i64::MAX), "member");
-                EventText::new(
+                EventDescription::new(
                     TimelineKind::GroupStable,
                     format!("{group} is stable, generation {generation}, {members}"),
                 )
@@ -226,42 +240,46 @@ impl Observer {
         })
     }
 
-    fn on_broker_event(&mut self, event: EventId, at_ms: u64, kind: &EventKind) -> Option<EventText> {
+    fn on_broker_event(&mut self, event: EventId, at_ms: u64, kind: &EventKind) -> Option<EventDescription> {
         let reporter = event.broker;
         Some(match kind {
             EventKind::BrokerFenced { broker: id } => {
                 if let Some(broker) = self.brokers.get_mut(id) {
                     (broker.fenced_at_ms, broker.fencing) = (Some(at_ms), Some(event));
                 }
-                EventText::new(TimelineKind::Fenced, format!("fenced {id}")).with_broker(*id)
+                EventDescription::new(TimelineKind::Fenced, format!("fenced {id}")).with_broker(*id)
             }
             EventKind::BrokerUnfenced { broker } => {
                 if let Some(known) = self.brokers.get_mut(broker) {
                     (known.fenced_at_ms, known.fencing) = (None, None);
                 }
-                EventText::new(TimelineKind::BrokerUp, format!("broker {broker} is up")).with_broker(*broker)
+                EventDescription::new(TimelineKind::BrokerUp, format!("broker {broker} is up")).with_broker(*broker)
             }
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
                 let text = format!("{reporter} is the controller, epoch {epoch}");
-                EventText::new(TimelineKind::ControllerElected, text).with_broker(reporter)
+                EventDescription::new(TimelineKind::ControllerElected, text).with_broker(reporter)
             }
-            EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => {
-                EventText::new(TimelineKind::CandidateStands, format!("{reporter} is a candidate in epoch {epoch}"))
-                    .with_broker(reporter)
-            }
+            EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => EventDescription::new(
+                TimelineKind::CandidateStands,
+                format!("{reporter} is a candidate in epoch {epoch}"),
+            )
+            .with_broker(reporter),
             // Each broker reports it when it reads the record in its log.
             EventKind::VotersChanged { voters } => {
                 if !self.quorum.update_voters(voters) {
                     return None;
                 }
-                EventText::new(TimelineKind::ConfigChanged, format!("the quorum's voters are {}", format_ids(voters)))
+                EventDescription::new(
+                    TimelineKind::ConfigChanged,
+                    format!("the quorum's voters are {}", format_ids(voters)),
+                )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
                 let text = format!("topic {topic} created, {}", plural(i64::from(*partitions), "partition"));
-                EventText::new(TimelineKind::TopicChanged, text)
+                EventDescription::new(TimelineKind::TopicChanged, text)
             }
             EventKind::TopicDeleted { topic } => {
-                EventText::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
+                EventDescription::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
             }
             EventKind::ClientThrottled { user, client_id, quota, limit, .. } => {
                 let client = match (&**client_id, &**user) {
@@ -270,7 +288,7 @@ impl Observer {
                     (client_id, user) => format!("{client_id} of user {user}"),
                 };
                 let text = format!("{client} is throttled, {} is {limit}", quota.name());
-                EventText::new(TimelineKind::Throttled, text).with_broker(reporter)
+                EventDescription::new(TimelineKind::Throttled, text).with_broker(reporter)
             }
             EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
                 let on = AclResource { kind: *resource, name: name.clone() };
@@ -280,17 +298,23 @@ impl Observer {
                 } else {
                     format!("acl add {user} {right} {on} allows it")
                 };
-                EventText::new(TimelineKind::Access, format!("{user} {NO_RIGHT} {right} {on}: {advice}"))
-                    .with_broker(reporter)
+                EventDescription::new(
+                    TimelineKind::Access,
+                    format!("{user} {UNAUTHORIZED_TEXT} {right} {on}: {advice}"),
+                )
+                .with_broker(reporter)
             }
             EventKind::StorageFailed { reason } => {
-                EventText::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
+                EventDescription::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
                     .with_broker(reporter)
             }
             EventKind::StoreDamaged { everything, reason: why } => {
                 let what = if *everything { "nothing on it can be read" } else { "votes and settings may be old" };
-                EventText::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk is damaged, {what}: {why}"))
-                    .with_broker(reporter)
+                EventDescription::new(
+                    TimelineKind::DiskFault,
+                    format!("broker {reporter}'s disk is damaged, {what}: {why}"),
+                )
+                .with_broker(reporter)
             }
             _ => return None,
         })
@@ -303,7 +327,7 @@ impl Observer {
             EventKind::BrokerFenced { broker } => {
                 let known = self.brokers.get(broker)?;
                 match liveness_of(&self.liveness, *broker) {
-                    Liveness::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
+                    BrokerUpState::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
                     _ => known.state_event,
                 }
             }
@@ -320,7 +344,7 @@ impl Observer {
         leader: Option<BrokerId>,
         epoch: i32,
         reason: ElectionReason,
-    ) -> Option<EventText> {
+    ) -> Option<EventDescription> {
         if reason == ElectionReason::Created {
             return None;
         }
@@ -333,7 +357,7 @@ impl Observer {
             let losses = self.brokers.values_mut().filter_map(|broker| broker.outage.as_mut());
             losses.for_each(|loss| loss.was_unclean = true);
         }
-        self.ahead.insert(id, self.moment.at_ms);
+        self.ahead.insert(id, self.time.at_ms);
         let name = self.partitions.get(id)?.name.clone();
         let line = match leader {
             Some(leader) => {
@@ -344,18 +368,27 @@ impl Observer {
                     ElectionReason::Preferred => ", its preferred replica",
                     _ => "",
                 };
-                EventText::new(TimelineKind::LeaderElected, format!("{name} led by {leader}, epoch {epoch}{how}"))
-                    .with_broker(leader)
+                EventDescription::new(
+                    TimelineKind::LeaderElected,
+                    format!("{name} led by {leader}, epoch {epoch}{how}"),
+                )
+                .with_broker(leader)
             }
             None => {
                 let text = format!("{name} has no leader: no replica is eligible");
-                EventText { is_ongoing: true, ..EventText::new(TimelineKind::LeaderLost, text) }
+                EventDescription { is_ongoing: true, ..EventDescription::new(TimelineKind::LeaderLost, text) }
             }
         };
-        Some(EventText { partition: Some((id, name)), ..line })
+        Some(EventDescription { partition: Some((id, name)), ..line })
     }
 
-    fn on_isr_changed(&mut self, mark: EventRef, id: PartitionId, isr: &[BrokerId], shrunk: bool) -> Option<EventText> {
+    fn on_isr_changed(
+        &mut self,
+        mark: EventRef,
+        id: PartitionId,
+        isr: &[BrokerId],
+        shrunk: bool,
+    ) -> Option<EventDescription> {
         let before = self.update_partition(id, |partition| {
             partition.isr_change = Some(mark);
             Some(std::mem::replace(&mut partition.last_event_isr, isr.to_vec()))
@@ -368,10 +401,14 @@ impl Observer {
         } else {
             isr.iter().find(|broker| !before.contains(broker))
         };
-        Some(EventText { broker: changed.copied(), partition: Some((id, name)), ..EventText::new(kind, text) })
+        Some(EventDescription {
+            broker: changed.copied(),
+            partition: Some((id, name)),
+            ..EventDescription::new(kind, text)
+        })
     }
 
-    fn on_truncated(&mut self, broker: BrokerId, id: PartitionId, records: i64) -> Option<EventText> {
+    fn on_truncated(&mut self, broker: BrokerId, id: PartitionId, records: i64) -> Option<EventDescription> {
         let name = self.partitions.get(id)?.name.clone();
         if records <= 0 {
             return None;
@@ -380,13 +417,13 @@ impl Observer {
             broker.truncated_records += u64::try_from(records).unwrap_or(0);
         }
         let text = format!("{name} on {broker} truncated {} that no other replica had", plural(records, "record"));
-        Some(EventText {
+        Some(EventDescription {
             partition: Some((id, name)),
-            ..EventText::new(TimelineKind::Truncated, text).with_broker(broker)
+            ..EventDescription::new(TimelineKind::Truncated, text).with_broker(broker)
         })
     }
 
-    /// Adds a fact for the acknowledged records that the ledger has found lost.
+    /// Adds an entry for the acknowledged records that the ledger has found lost.
     pub(crate) fn on_records_lost(&mut self, report: Option<&LedgerReport>) {
         let Some(loss) = report.and_then(|report| report.lost.as_ref()) else { return };
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
@@ -400,7 +437,7 @@ impl Observer {
             loss.first_offset,
             loss.last_offset
         );
-        let (event, at_ms) = (self.events.next_host_event(), self.moment.at_ms);
+        let (event, at_ms) = (self.events.next_host_event(), self.time.at_ms);
         let kind = TimelineKind::RecordsLost;
         self.events.add(NewClusterEvent {
             event,

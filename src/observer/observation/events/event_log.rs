@@ -6,7 +6,7 @@
 
 use super::super::Observer;
 use crate::event_buffer::EventBuffer;
-use crate::view::{EventKind as TimelineKind, PartitionName, wall_at};
+use crate::view::{PartitionName, TimelineEventKind as TimelineKind, to_wall_ms};
 use kafkarium_engine::observe::{EventKind, GroupEvent};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -61,14 +61,14 @@ impl Observer {
     /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since 1970 UTC, `kind`, `topic`, `partition`, `broker`,
     /// `consumer_group` and `text`.
     pub fn event_log_json(&self) -> Vec<Value> {
-        let now = (self.moment.at_ms, self.moment.wall_ms);
+        let now = (self.time.at_ms, self.time.wall_ms);
         let mut entries: Vec<&EventLogEntry> = self.events.log.0.iter().collect();
         // Events of the host arrive at once, and those of brokers a little later.
         entries.sort_by_key(|entry| entry.at_ms);
         let row = |entry: &&EventLogEntry| {
             let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
             json!({
-                "timestamp": wall_at(now, entry.at_ms),
+                "timestamp": to_wall_ms(now, entry.at_ms),
                 "kind": entry.kind.name(),
                 "topic": entry.topic.as_deref().or(of_partition),
                 "partition": entry.partition.as_ref().map(|name| name.partition),

@@ -9,22 +9,22 @@
 
 use super::event_log::EventLog;
 use crate::event_buffer::{EventBuffer, NumberedEvent};
-use crate::view::{EventKind, PartitionName, Timeline, TimelineEvent};
+use crate::view::{PartitionName, Timeline, TimelineEvent, TimelineEventKind};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-/// The maximum number of facts that are kept.
+/// The maximum number of entries that are kept.
 pub(crate) const EVENTS_MAX: usize = 4_096;
-/// The maximum number of events whose cause is kept, with or without a fact.
+/// The maximum number of events whose cause is kept, with or without an entry.
 const LINKS_MAX: usize = 65_536;
-/// The maximum number of facts in a timeline.
+/// The maximum number of entries in a timeline.
 const TIMELINE_MAX: usize = 200;
-/// The approximate size in memory of a lasting fact's entry.
+/// The approximate size in memory of an ongoing entry.
 const OPEN_BYTES: usize = 48;
-/// Similar facts within this time are combined, in milliseconds.
+/// Similar entries within this time are combined, in milliseconds.
 const MERGE_WINDOW_MS: u64 = 300;
 
 /// A cluster event with a line of text, its cause and its duration.
@@ -38,16 +38,16 @@ pub(crate) struct ClusterEvent {
     /// Only in an attached cluster: it happened after this time.
     pub(crate) since_ms: Option<u64>,
     pub(crate) until_ms: Option<u64>,
-    /// How many of the combined facts still last; 0 for a fact without duration.
+    /// How many of the combined entries still last; 0 for an entry without duration.
     open: u32,
-    pub(crate) kind: EventKind,
+    pub(crate) kind: TimelineEventKind,
     /// The text of the first one.
     text: String,
     pub(crate) broker: Option<BrokerId>,
     /// The brokers at the ends of the links it is about.
     pub(crate) ends: Vec<BrokerId>,
     pub(crate) partition: Option<PartitionName>,
-    /// How many similar facts it combines.
+    /// How many similar entries it combines.
     pub(crate) count: u32,
 }
 
@@ -57,7 +57,7 @@ pub(crate) struct NewClusterEvent {
     pub(crate) event: EventId,
     pub(crate) cause: Option<EventId>,
     pub(crate) at_ms: u64,
-    pub(crate) kind: EventKind,
+    pub(crate) kind: TimelineEventKind,
     pub(crate) text: String,
     pub(crate) broker: Option<BrokerId>,
     pub(crate) partition: Option<(PartitionId, PartitionName)>,
@@ -66,7 +66,7 @@ pub(crate) struct NewClusterEvent {
 }
 
 impl NumberedEvent for ClusterEvent {
-    fn number(&self) -> u64 {
+    fn format_number(&self) -> u64 {
         self.id
     }
 }
@@ -77,17 +77,17 @@ impl ClusterEvent {
         let n = self.count;
         match self.kind {
             _ if n == 1 => self.text.clone(),
-            EventKind::LeaderElected => format!("{n} partitions have new leaders"),
-            EventKind::LeaderLost => format!("{n} partitions have no leader"),
-            EventKind::IsrShrunk => format!("ISR of {n} partitions shrank"),
-            EventKind::IsrExpanded => format!("ISR of {n} partitions grew"),
-            EventKind::HighWatermarkStalled => format!("{n} high watermarks stalled"),
-            EventKind::Truncated => match self.broker {
+            TimelineEventKind::LeaderElected => format!("{n} partitions have new leaders"),
+            TimelineEventKind::LeaderLost => format!("{n} partitions have no leader"),
+            TimelineEventKind::IsrShrunk => format!("ISR of {n} partitions shrank"),
+            TimelineEventKind::IsrExpanded => format!("ISR of {n} partitions grew"),
+            TimelineEventKind::HighWatermarkStalled => format!("{n} high watermarks stalled"),
+            TimelineEventKind::Truncated => match self.broker {
                 Some(broker) => format!("broker {broker} truncated {n} logs to match their leaders"),
                 None => format!("{n} logs were truncated to match their leaders"),
             },
-            EventKind::TopicChanged if n == 2 => format!("{} and one more change of topics", self.text),
-            EventKind::TopicChanged => format!("{} and {} more changes of topics", self.text, n - 1),
+            TimelineEventKind::TopicChanged if n == 2 => format!("{} and one more change of topics", self.text),
+            TimelineEventKind::TopicChanged => format!("{} and {} more changes of topics", self.text, n - 1),
             _ => format!("{} ×{n}", self.text),
         }
     }
@@ -97,7 +97,7 @@ impl ClusterEvent {
         self.open > 0 || self.until_ms.is_some_and(|until| until > now_ms)
     }
 
-    /// The fact as it was at a time.
+    /// The entry as it was at a time.
     fn to_timeline_event(&self, now_ms: u64) -> TimelineEvent {
         TimelineEvent {
             id: self.id,
@@ -114,8 +114,10 @@ impl ClusterEvent {
 }
 
 /// Kinds that happen to many partitions at once.
-fn is_grouped(kind: EventKind) -> bool {
-    use EventKind::{HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged, Truncated};
+fn is_grouped(kind: TimelineEventKind) -> bool {
+    use TimelineEventKind::{
+        HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged, Truncated,
+    };
     matches!(
         kind,
         LeaderElected | LeaderLost | IsrShrunk | IsrExpanded | HighWatermarkStalled | Truncated | TopicChanged
@@ -123,16 +125,22 @@ fn is_grouped(kind: EventKind) -> bool {
 }
 
 /// Kinds that the controller decides for many partitions in one step.
-fn is_controller_decision(kind: EventKind) -> bool {
-    matches!(kind, EventKind::LeaderElected | EventKind::LeaderLost | EventKind::IsrShrunk | EventKind::IsrExpanded)
+fn is_controller_decision(kind: TimelineEventKind) -> bool {
+    matches!(
+        kind,
+        TimelineEventKind::LeaderElected
+            | TimelineEventKind::LeaderLost
+            | TimelineEventKind::IsrShrunk
+            | TimelineEventKind::IsrExpanded
+    )
 }
 
 /// What an event is linked to.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-enum EventLink {
+enum EventCauseLink {
     #[serde(rename = "Fact")]
     Entry(u64),
-    /// Its cause, because it has no fact.
+    /// Its cause, because it has no entry.
     Cause(Option<EventId>),
 }
 
@@ -142,12 +150,12 @@ pub(crate) struct EventRing {
     ring: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// In a state of a recording, the ring also has later events.
     last_id: u64,
-    links: HashMap<EventId, EventLink>,
+    links: HashMap<EventId, EventCauseLink>,
     order: VecDeque<EventId>,
-    /// The lasting facts, by kind and partition.
+    /// The ongoing entries, by kind and partition.
     #[serde(with = "crate::once")]
     #[serde(rename = "open")]
-    ongoing_for: Arc<BTreeMap<(EventKind, PartitionId), u64>>,
+    ongoing_for: Arc<BTreeMap<(TimelineEventKind, PartitionId), u64>>,
     #[serde(with = "crate::once")]
     ongoing: Arc<BTreeSet<u64>>,
     last_host_event: u64,
@@ -155,7 +163,7 @@ pub(crate) struct EventRing {
     pub(crate) since_ms: Option<u64>,
     /// Rises with every change.
     pub(crate) revision: u64,
-    /// The facts before they are combined. A recording does not have them.
+    /// The entries before they are combined. A recording does not have them.
     #[serde(skip)]
     pub(crate) log: EventLog,
 }
@@ -167,7 +175,7 @@ impl EventRing {
         EventId { broker: EventId::HOST, seq: self.last_host_event }
     }
 
-    fn link(&mut self, event: EventId, link: EventLink) {
+    fn link(&mut self, event: EventId, link: EventCauseLink) {
         if self.links.insert(event, link).is_none() {
             self.order.push_back(event);
         }
@@ -178,16 +186,16 @@ impl EventRing {
         }
     }
 
-    /// Stores the cause of an event without a fact.
+    /// Stores the cause of an event without an entry.
     pub(crate) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
-        self.link(event, EventLink::Cause(cause));
+        self.link(event, EventCauseLink::Cause(cause));
     }
 
     pub(crate) fn get(&self, id: u64) -> Option<&ClusterEvent> {
         self.ring.by_number(id)
     }
 
-    /// Adds a fact, and returns the id of the fact that it is or is combined with.
+    /// Adds an entry, and returns the id of the entry that it is or is combined with.
     pub(crate) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
         self.revision += 1;
         let name = new.partition.as_ref().map(|(_, name)| name.clone());
@@ -209,7 +217,7 @@ impl EventRing {
                 Arc::make_mut(&mut self.ongoing_for).insert((new.kind, partition), id);
             }
         }
-        self.link(new.event, EventLink::Entry(id));
+        self.link(new.event, EventCauseLink::Entry(id));
         id
     }
 
@@ -241,14 +249,14 @@ impl EventRing {
     /// cause: it is what made the controller decide.
     fn decision_cause(&self, new: &NewClusterEvent) -> Option<EventId> {
         let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
-        let before = event.and_then(|event| self.resolve(event).ok().flatten());
+        let before = event.and_then(|event| self.resolve_entry(event).ok().flatten());
         match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
             Some(entry) => entry.cause,
             None => new.cause,
         }
     }
 
-    /// The fact that a new one is combined with.
+    /// The entry that a new one is combined with.
     fn merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
         if !is_grouped(new.kind) {
             return None;
@@ -257,36 +265,36 @@ impl EventRing {
             entry.kind == new.kind
                 && entry.at_ms.abs_diff(new.at_ms) <= MERGE_WINDOW_MS
                 && entry.cause == new.cause
-                && (new.kind != EventKind::Truncated || entry.broker == new.broker)
+                && (new.kind != TimelineEventKind::Truncated || entry.broker == new.broker)
                 && (!new.is_ongoing || entry.open > 0)
         };
         self.ring.iter().rev().take(16).find(is_one).map(|entry| entry.id)
     }
 
-    /// Sets the brokers between which a fact's links are: it is a problem of each.
+    /// Sets the brokers between which an entry's links are: it is a problem of each.
     pub(crate) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
         if let Some(entry) = self.ring.by_number_mut(id) {
             entry.ends = ends;
         }
     }
 
-    /// Ends the lasting fact of a partition.
-    pub(crate) fn end_for_partition(&mut self, kind: EventKind, partition: PartitionId, at_ms: u64) {
+    /// Ends the ongoing entry of a partition.
+    pub(crate) fn end_for_partition(&mut self, kind: TimelineEventKind, partition: PartitionId, at_ms: u64) {
         if self.ongoing_for.contains_key(&(kind, partition))
             && let Some(id) = Arc::make_mut(&mut self.ongoing_for).remove(&(kind, partition))
         {
-            self.end_one(id, at_ms);
+            self.end_by_id(id, at_ms);
         }
     }
 
-    /// Ends the lasting fact of an event.
+    /// Ends the ongoing entry of an event.
     pub(crate) fn end(&mut self, event: EventId, at_ms: u64) {
-        if let Some(EventLink::Entry(id)) = self.links.get(&event).copied() {
-            self.end_one(id, at_ms);
+        if let Some(EventCauseLink::Entry(id)) = self.links.get(&event).copied() {
+            self.end_by_id(id, at_ms);
         }
     }
 
-    fn end_one(&mut self, id: u64, at_ms: u64) {
+    fn end_by_id(&mut self, id: u64, at_ms: u64) {
         let Some(entry) = self.ring.by_number_mut(id) else { return };
         if entry.open > 0 {
             self.revision += 1;
@@ -298,26 +306,26 @@ impl EventRing {
         }
     }
 
-    /// The fact of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(crate) fn resolve(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+    /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
+    pub(crate) fn resolve_entry(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
             match self.links.get(&event).ok_or(())? {
-                EventLink::Entry(id) => return self.get(*id).map(Some).ok_or(()),
-                EventLink::Cause(None) => return Ok(None),
-                EventLink::Cause(Some(cause)) => event = *cause,
+                EventCauseLink::Entry(id) => return self.get(*id).map(Some).ok_or(()),
+                EventCauseLink::Cause(None) => return Ok(None),
+                EventCauseLink::Cause(Some(cause)) => event = *cause,
             }
         }
         Err(())
     }
 
-    /// The facts that follow from an event, directly or not, up to a time, oldest first.
+    /// The entries that follow from an event, directly or not, up to a time, oldest first.
     pub(crate) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
-        let Ok(Some(first)) = self.resolve(from) else { return Vec::new() };
+        let Ok(Some(first)) = self.resolve_entry(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
-            let cause = entry.cause.and_then(|cause| self.resolve(cause).ok().flatten());
+            let cause = entry.cause.and_then(|cause| self.resolve_entry(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
                 found.push(entry);
@@ -326,49 +334,49 @@ impl EventRing {
         found
     }
 
-    /// The lasting fact of a partition.
-    pub(crate) fn ongoing_for(&self, kind: EventKind, partition: PartitionId) -> Option<&ClusterEvent> {
+    /// The ongoing entry of a partition.
+    pub(crate) fn ongoing_for(&self, kind: TimelineEventKind, partition: PartitionId) -> Option<&ClusterEvent> {
         self.get(*self.ongoing_for.get(&(kind, partition))?)
     }
 
-    /// The newest lasting problem of a broker.
+    /// The newest ongoing problem of a broker.
     pub(crate) fn ongoing_fault_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
         let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
         events.into_iter().find(|entry| {
             (entry.broker == Some(broker) || entry.ends.contains(&broker))
-                && !matches!(entry.kind, EventKind::HighWatermarkStalled | EventKind::LeaderLost)
+                && !matches!(entry.kind, TimelineEventKind::HighWatermarkStalled | TimelineEventKind::LeaderLost)
         })
     }
 
-    /// The newest fact of a kind whose text contains a name.
-    pub(crate) fn newest(&self, kind: EventKind, name: &str) -> Option<&ClusterEvent> {
+    /// The newest entry of a kind whose text contains a name.
+    pub(crate) fn newest_matching(&self, kind: TimelineEventKind, name: &str) -> Option<&ClusterEvent> {
         self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
     }
 
-    /// The facts of a kind since a time, oldest first.
-    pub(crate) fn since(&self, kind: EventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
+    /// The entries of a kind since a time, oldest first.
+    pub(crate) fn of_kind_since(&self, kind: TimelineEventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
         self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
     }
 
     /// The newest cut of a link that still lasts.
     pub(crate) fn newest_cut(&self) -> Option<&ClusterEvent> {
         let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
-        events.into_iter().find(|entry| entry.kind == EventKind::LinkCut)
+        events.into_iter().find(|entry| entry.kind == TimelineEventKind::LinkCut)
     }
 
-    /// The number of the newest fact; 0 before the first.
+    /// The number of the newest entry; 0 before the first.
     pub(crate) fn last_id(&self) -> u64 {
         self.last_id
     }
 
-    /// The facts after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
-    /// than `after`: then no fact is returned, and some are reported as missing.
-    pub(crate) fn after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
+    /// The entries after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
+    /// than `after`: then no entry is returned, and some are reported as missing.
+    pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_after(after) > 0;
         (self.ring.after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
     }
 
-    /// The lasting facts without the ring, for a recording, whose states share one ring.
+    /// The ongoing entries without the ring, for a recording, whose states share one ring.
     pub(crate) fn ongoing_only(&self) -> EventRing {
         EventRing {
             last_id: self.last_id,
@@ -380,14 +388,14 @@ impl EventRing {
         }
     }
 
-    /// Lends the ring to the lasting facts of another time, or takes it back.
+    /// Lends the ring to the ongoing entries of another time, or takes it back.
     pub(crate) fn swap_ring(&mut self, other: &mut EventRing) {
         std::mem::swap(&mut self.ring, &mut other.ring);
         std::mem::swap(&mut self.links, &mut other.links);
         std::mem::swap(&mut self.order, &mut other.order);
     }
 
-    /// The size of the lasting facts in memory, without the data that they share with another.
+    /// The size of the ongoing entries in memory, without the data that they share with another.
     pub(crate) fn ongoing_unshared_bytes(&self, other: &EventRing) -> usize {
         let open =
             if Arc::ptr_eq(&self.ongoing_for, &other.ongoing_for) { 0 } else { self.ongoing_for.len() * OPEN_BYTES };
@@ -395,7 +403,7 @@ impl EventRing {
         open + ongoing
     }
 
-    /// The facts in the `window_ms` before a time, as they were then.
+    /// The entries in the `window_ms` before a time, as they were then.
     pub(crate) fn timeline(&self, now_ms: u64, window_ms: u64) -> Timeline {
         let from_ms = now_ms.saturating_sub(window_ms);
         let is_shown = |entry: &&ClusterEvent| {
@@ -433,7 +441,7 @@ mod tests {
     fn new(
         events: &mut EventRing,
         at_ms: u64,
-        kind: EventKind,
+        kind: TimelineEventKind,
         cause: Option<EventId>,
         number: Option<i32>,
     ) -> NewClusterEvent {
@@ -445,26 +453,26 @@ mod tests {
             text: format!("{kind:?} {number:?}"),
             broker: None,
             partition: number.map(partition),
-            is_ongoing: kind == EventKind::LeaderLost || kind == EventKind::BrokerDied,
+            is_ongoing: kind == TimelineEventKind::LeaderLost || kind == TimelineEventKind::BrokerDied,
         }
     }
 
     #[test]
     fn similar_events_of_one_cause_and_time_merge_and_end_with_the_last() {
         let mut events = EventRing::default();
-        let death = new(&mut events, 1_000, EventKind::BrokerDied, None, None);
+        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = Some(death.event);
         events.add(death);
         for number in 0..50 {
-            let lost = new(&mut events, 1_600, EventKind::LeaderLost, cause, Some(number));
+            let lost = new(&mut events, 1_600, TimelineEventKind::LeaderLost, cause, Some(number));
             events.add(lost);
         }
         let timeline = events.timeline(2_000, 60_000);
         assert_eq!(timeline.events.len(), 2);
         assert_eq!(timeline.events[1].text, "50 partitions have no leader");
-        (0..49).for_each(|number| events.end_for_partition(EventKind::LeaderLost, partition(number).0, 3_000));
+        (0..49).for_each(|number| events.end_for_partition(TimelineEventKind::LeaderLost, partition(number).0, 3_000));
         assert!(events.timeline(3_000, 60_000).events[1].ongoing);
-        events.end_for_partition(EventKind::LeaderLost, partition(49).0, 3_500);
+        events.end_for_partition(TimelineEventKind::LeaderLost, partition(49).0, 3_500);
         let lost = events.timeline(4_000, 60_000).events[1].clone();
         assert_eq!((lost.ongoing, lost.until_ms), (false, Some(3_500)));
     }
@@ -473,11 +481,11 @@ mod tests {
     fn events_of_other_causes_or_times_stay_apart() {
         let mut events = EventRing::default();
         for (at_ms, number) in [(1_000, 0), (1_400, 1)] {
-            let lost = new(&mut events, at_ms, EventKind::LeaderLost, None, Some(number));
+            let lost = new(&mut events, at_ms, TimelineEventKind::LeaderLost, None, Some(number));
             events.add(lost);
         }
         let other = events.next_host_event();
-        let lost = new(&mut events, 1_400, EventKind::LeaderLost, Some(other), Some(2));
+        let lost = new(&mut events, 1_400, TimelineEventKind::LeaderLost, Some(other), Some(2));
         events.add(lost);
         assert_eq!(events.timeline(2_000, 60_000).events.len(), 3);
     }
@@ -485,15 +493,15 @@ mod tests {
     #[test]
     fn the_ring_is_bounded_and_forgets_the_oldest_with_its_causes() {
         let mut events = EventRing::default();
-        let first = new(&mut events, 0, EventKind::BrokerDied, None, None);
+        let first = new(&mut events, 0, TimelineEventKind::BrokerDied, None, None);
         let first_event = first.event;
         events.add(first);
         for at_ms in 0..(EVENTS_MAX as u64) {
-            let mark = new(&mut events, at_ms, EventKind::Mark, Some(first_event), None);
+            let mark = new(&mut events, at_ms, TimelineEventKind::Mark, Some(first_event), None);
             events.add(mark);
         }
         assert_eq!(events.ring.len(), EVENTS_MAX);
-        assert!(events.resolve(first_event).is_err(), "the first fact is gone, and says so");
+        assert!(events.resolve_entry(first_event).is_err(), "the first entry is reported as evicted");
         let timeline = events.timeline(10_000, 60_000);
         assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
         assert!(events.ongoing.is_empty());
@@ -502,15 +510,18 @@ mod tests {
     #[test]
     fn a_chain_of_causes_passes_through_events_without_an_entry() {
         let mut events = EventRing::default();
-        let death = new(&mut events, 1_000, EventKind::BrokerDied, None, None);
+        let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = death.event;
         events.add(death);
         let (middle, last) = (events.next_host_event(), events.next_host_event());
         events.link_cause(middle, Some(cause));
         events.link_cause(last, Some(middle));
-        assert_eq!(events.resolve(last).expect("it is kept").expect("it is a fact").kind, EventKind::BrokerDied);
+        assert_eq!(
+            events.resolve_entry(last).expect("it is kept").expect("it is a fact").kind,
+            TimelineEventKind::BrokerDied
+        );
         let alone = events.next_host_event();
         events.link_cause(alone, None);
-        assert!(events.resolve(alone).expect("it is kept").is_none());
+        assert!(events.resolve_entry(alone).expect("it is kept").is_none());
     }
 }

@@ -4,23 +4,23 @@
 //!
 //! Not here: colours and widths.
 
-use super::super::numbers::group_digits;
+use super::super::numbers::format_thousands;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use kafkarium_engine::controller::secrets;
-use kafkarium_engine::quorum::RecentRecord;
+use kafkarium_engine::quorum::MetadataLogEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 
 /// The sources of topic names: metadata that may be older or newer than the record, and the records beside it.
 #[derive(Clone, Copy)]
-pub(crate) struct TopicNames<'a> {
+pub(crate) struct TopicNameResolver<'a> {
     pub(crate) images: [&'a MetadataImage; 2],
-    pub(crate) records: &'a [RecentRecord],
+    pub(crate) records: &'a [MetadataLogEntry],
 }
 
-impl TopicNames<'_> {
-    fn topic(&self, id: TopicId) -> String {
+impl TopicNameResolver<'_> {
+    fn topic_name(&self, id: TopicId) -> String {
         let known = self.images.iter().find_map(|image| image.topics.get(&id).map(|topic| topic.name.clone()));
         let beside = || {
             self.records.iter().find_map(|one| match &*one.record {
@@ -40,7 +40,7 @@ fn format_ids(brokers: &[BrokerId]) -> String {
 }
 
 /// The text of a record.
-pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) -> String {
+pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNameResolver<'_>) -> String {
     match record {
         MetadataRecord::LeaderChange { leader, epoch } => format!("{leader} leads the quorum in epoch {epoch}"),
         MetadataRecord::Voters { voters } => {
@@ -48,7 +48,7 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) ->
         }
         MetadataRecord::Feature { name, level } => format!("feature {name} = {level}"),
         MetadataRecord::RegisterBroker { broker, broker_epoch, .. } => {
-            format!("broker {broker} registers, broker epoch {}", group_digits(*broker_epoch))
+            format!("broker {broker} registers, broker epoch {}", format_thousands(*broker_epoch))
         }
         MetadataRecord::UnregisterBroker { broker, .. } => format!("broker {broker} unregistered"),
         MetadataRecord::BrokerRegistrationChange { broker, fenced, in_controlled_shutdown, .. } => {
@@ -61,13 +61,13 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) ->
             format!("broker {broker} {what}")
         }
         MetadataRecord::Topic { name, .. } => format!("topic {name} created"),
-        MetadataRecord::RemoveTopic { id } => format!("{} deleted", names.topic(*id)),
+        MetadataRecord::RemoveTopic { id } => format!("{} deleted", names.topic_name(*id)),
         MetadataRecord::Partition { topic, partition, state } => {
-            let (name, replicas) = (names.topic(*topic), format_ids(&state.replicas));
+            let (name, replicas) = (names.topic_name(*topic), format_ids(&state.replicas));
             format!("{name}-{partition} created on {replicas}")
         }
         MetadataRecord::PartitionChange { topic, partition, state } => {
-            format!("{}-{partition} {}", names.topic(*topic), describe_partition_state(state))
+            format!("{}-{partition} {}", names.topic_name(*topic), describe_partition_state(state))
         }
         MetadataRecord::Config { resource, key, value } => {
             let of = match resource {
@@ -80,13 +80,15 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) ->
             let is_of_broker = matches!(resource, ConfigResource::Cluster | ConfigResource::Broker(_));
             match value {
                 // Written before secrets were kept out of the metadata.
-                Some(_) if is_of_broker && secrets::is_secret(key) => format!("{of}: {key} = {}", secrets::HIDDEN),
+                Some(_) if is_of_broker && secrets::is_secret(key) => {
+                    format!("{of}: {key} = {}", secrets::HIDDEN_VALUE)
+                }
                 Some(value) => format!("{of}: {key} = {value}"),
                 None => format!("{of}: {key} back to its default"),
             }
         }
         MetadataRecord::ProducerIds { broker, next, .. } => {
-            format!("producer ids below {} given to broker {broker}", group_digits(*next))
+            format!("producer ids below {} given to broker {broker}", format_thousands(*next))
         }
         MetadataRecord::AccessControlEntry { acl } => acl.to_string(),
         MetadataRecord::RemoveAccessControlEntry { acl } => format!("no longer: {acl}"),
@@ -133,11 +135,11 @@ mod tests {
         (change.leader, change.isr, change.elr) = (None, Vec::new(), vec![BrokerId(2)]);
         let created = MetadataRecord::Partition { topic: id, partition: 3, state };
         let changed = MetadataRecord::PartitionChange { topic: id, partition: 3, state: change };
-        let alone = TopicNames { images: [&image, &image], records: &[] };
+        let alone = TopicNameResolver { images: [&image, &image], records: &[] };
         assert_eq!(describe_record(&created, alone), "topic abcdef…-3 created on 1,2");
         let topic = MetadataRecord::Topic { name: "orders".to_owned(), id };
-        let beside = [RecentRecord { offset: 7, epoch: 1, record: Arc::new(topic) }];
-        let names = TopicNames { records: &beside, ..alone };
+        let beside = [MetadataLogEntry { offset: 7, epoch: 1, record: Arc::new(topic) }];
+        let names = TopicNameResolver { records: &beside, ..alone };
         assert_eq!(describe_record(&created, names), "orders-3 created on 1,2");
         assert_eq!(describe_record(&changed, names), "orders-3 has no leader, epoch 0, ISR none, ELR 2");
     }

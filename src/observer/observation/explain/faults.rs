@@ -3,7 +3,7 @@
 //! Invariant: a fault has the same text as in the list of faults, followed by its effect.
 
 use super::super::Observer;
-use crate::view::{ActiveFault, ClockMode, EventKind, Explanation, ExplanationStep, FaultKind};
+use crate::view::{ActiveFault, ClockMode, Explanation, ExplanationStep, FaultKind, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
 
 /// How many faults are explained one by one.
@@ -13,7 +13,7 @@ const FAULTS_MAX: usize = 6;
 const DETECTION_DELAY_MS: u64 = 1_000;
 
 /// The effect of a fault.
-fn fault_effect(fault: &ActiveFault) -> &'static str {
+fn describe_fault_effect(fault: &ActiveFault) -> &'static str {
     let is_disk = fault.text.starts_with("disk");
     match fault.kind {
         FaultKind::Down => "its partitions are led by others, and under-replicated.",
@@ -32,26 +32,26 @@ fn fault_effect(fault: &ActiveFault) -> &'static str {
     }
 }
 
-fn kind(fault: &ActiveFault) -> EventKind {
+fn event_kind(fault: &ActiveFault) -> TimelineEventKind {
     match fault.kind {
-        FaultKind::Down => EventKind::BrokerDied,
-        FaultKind::Suspended => EventKind::Suspended,
-        FaultKind::Cut => EventKind::LinkCut,
-        FaultKind::Slow if fault.text.starts_with("disk") => EventKind::DiskSlow,
-        FaultKind::Slow => EventKind::LinkSlow,
-        FaultKind::Loss => EventKind::LinkLossy,
-        FaultKind::Disk => EventKind::DiskFault,
-        FaultKind::Clock => EventKind::Clock,
-        FaultKind::Access => EventKind::Access,
+        FaultKind::Down => TimelineEventKind::BrokerDied,
+        FaultKind::Suspended => TimelineEventKind::Suspended,
+        FaultKind::Cut => TimelineEventKind::LinkCut,
+        FaultKind::Slow if fault.text.starts_with("disk") => TimelineEventKind::DiskSlow,
+        FaultKind::Slow => TimelineEventKind::LinkSlow,
+        FaultKind::Loss => TimelineEventKind::LinkLossy,
+        FaultKind::Disk => TimelineEventKind::DiskFault,
+        FaultKind::Clock => TimelineEventKind::Clock,
+        FaultKind::Access => TimelineEventKind::Access,
     }
 }
 
 fn step(fault: &ActiveFault) -> ExplanationStep {
-    let mut text = format!("{}: {}", fault.text, fault_effect(fault));
+    let mut text = format!("{}: {}", fault.text, describe_fault_effect(fault));
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    ExplanationStep { at_ms: fault.since_ms, kind: kind(fault), text, expected: false }
+    ExplanationStep { at_ms: fault.since_ms, kind: event_kind(fault), text, expected: false }
 }
 
 impl Observer {
@@ -67,7 +67,9 @@ impl Observer {
         let more = self.faults.len().saturating_sub(FAULTS_MAX);
         if more > 0 {
             let text = format!("{more} more: the Faults screen (7) lists all.");
-            explanation.steps.insert(0, ExplanationStep { at_ms: 0, kind: EventKind::Mark, text, expected: false });
+            explanation
+                .steps
+                .insert(0, ExplanationStep { at_ms: 0, kind: TimelineEventKind::Mark, text, expected: false });
         }
         Some(explanation)
     }
@@ -91,7 +93,7 @@ impl Observer {
 
     /// Why time is paused.
     pub(crate) fn explain_clock(&self) -> Explanation {
-        let is_live = matches!(self.moment.clock, ClockMode::Live { .. });
+        let is_live = matches!(self.time.clock, ClockMode::Live { .. });
         let text = if is_live {
             "It does not: time runs."
         } else {
@@ -99,8 +101,8 @@ impl Observer {
         };
         let mut explanation = self.build_explanation("Why is time paused?".to_owned(), None, None);
         explanation.steps.push(ExplanationStep {
-            at_ms: self.moment.at_ms,
-            kind: EventKind::Clock,
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::Clock,
             text: text.to_owned(),
             expected: false,
         });

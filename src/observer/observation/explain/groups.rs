@@ -1,11 +1,11 @@
 //! Explains the state of a group, its lag, and open transactions.
 //!
-//! Invariants: as in `why`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
+//! Invariants: as in `explain`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
 
 use super::super::Observer;
-use super::super::numbers::group_digits;
+use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
-use crate::view::{EventKind, Explanation, ExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup};
+use crate::view::{Explanation, ExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup, TimelineEventKind};
 use kafkarium_engine::time::format_duration;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
@@ -16,7 +16,7 @@ const FOLLOWER_STEPS_MAX: usize = 3;
 impl Observer {
     pub(crate) fn explain_group(&self, name: &str) -> Option<Explanation> {
         let detail = self.groups.detail(name, &self.group_context())?;
-        if let Some(stuck) = detail.stuck(self.moment.at_ms) {
+        if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
             let mut explanation = self.explain_stuck_group(&detail, &stuck);
             explanation.steps.extend(self.slow_poll_step(&detail));
             return Some(explanation);
@@ -42,7 +42,7 @@ impl Observer {
         if explanation.steps.is_empty() && !explanation.truncated {
             explanation.steps.push(ExplanationStep {
                 at_ms: status.since_ms,
-                kind: EventKind::GroupStable,
+                kind: TimelineEventKind::GroupStable,
                 text: "It has been so since it was first seen.".to_owned(),
                 expected: false,
             });
@@ -57,7 +57,7 @@ impl Observer {
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
         let (client, wait) = (&worst.client, format_duration(wait_ms));
         let text = format!("{client} has used up a quota: brokers make it wait up to {wait} after a request.");
-        Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::Throttled, text, expected: false })
+        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::Throttled, text, expected: false })
     }
 
     /// A member whose application takes long to process its records while others wait, as its client reports.
@@ -66,12 +66,12 @@ impl Observer {
         let measured = |member: &GroupMember| self.flows.client_metrics(&member.client, &member.host);
         let between_ms = |member: &GroupMember| measured(member).between_polls_us.unwrap_or(0) / 1_000;
         let slowest = group.members.iter().max_by_key(|member| between_ms(member))?;
-        let (between_ms, may_ms) = (between_ms(slowest), slowest.rebalance_timeout_ms);
+        let (between_ms, max_poll_ms) = (between_ms(slowest), slowest.rebalance_timeout_ms);
         let text = format!(
             "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
             slowest.client,
             format_duration(between_ms),
-            format_duration(may_ms)
+            format_duration(max_poll_ms)
         );
         // Clients of librdkafka do not report how often they poll.
         let busiest = group.members.iter().filter(|_| between_ms == 0).find_map(|member| {
@@ -82,11 +82,11 @@ impl Observer {
                 member.client
             ))
         });
-        let is_slow = waits > 0 && (busiest.is_some() || between_ms >= PAUSE_MS.min(may_ms));
+        let is_slow = waits > 0 && (busiest.is_some() || between_ms >= PAUSE_MS.min(max_poll_ms));
         let text = busiest.unwrap_or(text);
         is_slow.then_some(ExplanationStep {
-            at_ms: self.moment.at_ms,
-            kind: EventKind::Suspended,
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::Suspended,
             text,
             expected: false,
         })
@@ -94,7 +94,7 @@ impl Observer {
 
     fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> Explanation {
         let StuckGroup { name, partition, stalled_ms, .. } = stuck;
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let mut explanation =
             self.build_explanation(format!("Why does {name} commit nothing in {partition}?"), None, None);
         let mut add_step =
@@ -109,10 +109,11 @@ impl Observer {
             add_step(step.at_ms, step.kind, step.text);
         }
         if let Some(known) = known {
-            let offset = known.committed.map_or_else(|| "–".to_owned(), group_digits);
+            let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);
             let behind = known.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
-            let text = format!("Its committed offset is {offset}, and its lag is {} records.", group_digits(behind));
-            add_step(now_ms.saturating_sub(*stalled_ms), EventKind::HighWatermarkStalled, text);
+            let text =
+                format!("Its committed offset is {offset}, and its lag is {} records.", format_thousands(behind));
+            add_step(now_ms.saturating_sub(*stalled_ms), TimelineEventKind::HighWatermarkStalled, text);
         }
         let member = known.and_then(|known| group.members.get(known.owner?));
         if let Some(member) = member {
@@ -124,14 +125,14 @@ impl Observer {
                 let text = format!(
                     "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator."
                 );
-                add_step(heartbeat_ms, EventKind::Suspended, text);
+                add_step(heartbeat_ms, TimelineEventKind::Suspended, text);
                 let text = format!(
                     "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
                 );
                 let at_ms = heartbeat_ms + member.session_timeout_ms;
                 explanation.steps.push(ExplanationStep {
                     at_ms,
-                    kind: EventKind::GroupRebalances,
+                    kind: TimelineEventKind::GroupRebalances,
                     text,
                     expected: true,
                 });
@@ -141,7 +142,7 @@ impl Observer {
                 } else {
                     format!("Its member {client} is alive: processing is stuck, or slower than records arrive.")
                 };
-                add_step(heartbeat_ms, EventKind::GroupStable, text);
+                add_step(heartbeat_ms, TimelineEventKind::GroupStable, text);
             }
         }
         explanation
@@ -150,11 +151,11 @@ impl Observer {
     pub(crate) fn explain_transaction(&self, id: &str) -> Option<Explanation> {
         let row = self.transaction_row(id)?;
         let open = row.open?;
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let mut explanation = self.build_explanation(format!("Why is a transaction of {id} still open?"), None, None);
         let partitions =
             if open.partitions == 1 { "1 partition".to_owned() } else { format!("{} partitions", open.partitions) };
-        let step = |at_ms, text, expected| ExplanationStep { at_ms, kind: EventKind::Mark, text, expected };
+        let step = |at_ms, text, expected| ExplanationStep { at_ms, kind: TimelineEventKind::Mark, text, expected };
         explanation.steps.push(step(
             now_ms.saturating_sub(open.for_ms),
             format!("It began, and wrote to {partitions}."),

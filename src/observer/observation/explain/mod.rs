@@ -12,11 +12,11 @@ mod quorum;
 
 use super::Observer;
 use super::broker::{BrokerOutage, ObservedBroker};
-use super::describe::NO_RIGHT;
+use super::describe::UNAUTHORIZED_TEXT;
 use super::event_ring::ClusterEvent;
-use super::numbers::group_digits;
-use super::partition::{Liveness, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, EventKind, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity};
+use super::numbers::format_thousands;
+use super::partition::{BrokerUpState, ObservedPartition, liveness_of};
+use crate::view::{BrokerState, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity, TimelineEventKind};
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::BrokerId;
@@ -54,13 +54,13 @@ impl Observer {
         let (mut steps, mut next) = (Vec::new(), from);
         let mut last_id = u64::MAX;
         while let Some(event) = next {
-            match self.events.resolve(event) {
-                Err(()) => return (reversed(steps), true),
+            match self.events.resolve_entry(event) {
+                Err(()) => return (chronological(steps), true),
                 Ok(None) => break,
                 Ok(Some(entry)) => {
                     // A cause is older than its effect: otherwise the chain would be a loop.
                     if entry.id >= last_id || steps.len() == STEPS_MAX {
-                        return (reversed(steps), is_chain_truncated(entry.id >= last_id));
+                        return (chronological(steps), is_chain_truncated(entry.id >= last_id));
                     }
                     last_id = entry.id;
                     steps.push(self.event_step(entry));
@@ -68,27 +68,29 @@ impl Observer {
                 }
             }
         }
-        (reversed(steps), false)
+        (chronological(steps), false)
     }
 
     pub(super) fn event_step(&self, entry: &ClusterEvent) -> ExplanationStep {
         let text = match (entry.kind, entry.broker) {
-            (EventKind::Fenced, Some(broker)) => {
+            (TimelineEventKind::Fenced, Some(broker)) => {
                 let time = format_with_kafka_default(
                     self.setup.cluster.broker_session_timeout_ms,
                     kafka_defaults().broker_session_timeout_ms,
                 );
                 format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
             }
-            (EventKind::BrokerDied, Some(broker)) if entry.text().starts_with("kill") => {
+            (TimelineEventKind::BrokerDied, Some(broker)) if entry.text().starts_with("kill") => {
                 format!("Broker {broker} was killed (kill −9).")
             }
             _ => {
                 let text = entry.text();
                 let mut letters = text.chars();
                 // Names of topics and groups keep their case.
-                let is_named =
-                    matches!(entry.kind, EventKind::GroupRebalances | EventKind::GroupStable | EventKind::Throttled);
+                let is_named = matches!(
+                    entry.kind,
+                    TimelineEventKind::GroupRebalances | TimelineEventKind::GroupStable | TimelineEventKind::Throttled
+                );
                 let first = letters.next().filter(|_| entry.partition.is_none() && !is_named);
                 match first {
                     Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
@@ -127,31 +129,33 @@ impl Observer {
                         self.build_explanation(
                             question,
                             entry,
-                            self.expected_fence(leader).or_else(|| self.no_majority_step()),
+                            self.expected_fence_step(leader).or_else(|| self.no_majority_step()),
                         )
                     }
                     None => {
                         let election = partition.election.map(|(mark, _)| mark.event);
-                        let next = self.no_majority_step().or_else(|| self.expected_return(partition));
+                        let next = self.no_majority_step().or_else(|| self.expected_return_step(partition));
                         self.build_explanation(question, election, next)
                     }
                 }
             }
             PartitionSeverity::Stalled => {
-                let at = partition.high_watermark.map_or_else(|| "–".to_owned(), group_digits);
+                let at = partition.high_watermark.map_or_else(|| "–".to_owned(), format_thousands);
                 let question = format!("Why does {name}'s high watermark stand at {at}?");
-                let stall =
-                    self.events.ongoing_for(EventKind::HighWatermarkStalled, partition.id).map(|entry| entry.event);
-                self.build_explanation(question, stall, self.expected_shrink(partition))
+                let stall = self
+                    .events
+                    .ongoing_for(TimelineEventKind::HighWatermarkStalled, partition.id)
+                    .map(|entry| entry.event);
+                self.build_explanation(question, stall, self.expected_shrink_step(partition))
             }
             PartitionSeverity::MissingCopy => {
-                let missing = partition.waits_for(severity, &self.liveness);
+                let missing = partition.blocking_broker(severity, &self.liveness);
                 let question = match missing {
                     Some(broker) => format!("Why is {broker} not in sync in {name}?"),
                     None => format!("Why is {name} under-replicated?"),
                 };
                 let entry = missing.and_then(|broker| self.brokers.get(&broker)).and_then(|broker| broker.state_event);
-                let expected = missing.and_then(|broker| self.expected_rejoin(partition, broker));
+                let expected = missing.and_then(|broker| self.expected_rejoin_step(partition, broker));
                 let mut explanation =
                     self.build_explanation(question, partition.isr_change.map(|mark| mark.event).or(entry), expected);
                 self.add_root_fault(&mut explanation, missing);
@@ -165,7 +169,7 @@ impl Observer {
                 if explanation.steps.is_empty() && !explanation.truncated {
                     explanation.steps.push(ExplanationStep {
                         at_ms: partition.leader_since_ms,
-                        kind: EventKind::LeaderElected,
+                        kind: TimelineEventKind::LeaderElected,
                         text: "It has led since the partition was first seen.".to_owned(),
                         expected: false,
                     });
@@ -196,12 +200,12 @@ impl Observer {
             self.add_effects(&mut explanation, entry);
             explanation.steps.extend(broker.outage.as_ref().and_then(|loss| self.no_loss_step(loss)));
         }
-        explanation.steps.extend(self.expected_fence(id));
+        explanation.steps.extend(self.expected_fence_step(id));
         explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
         if explanation.steps.is_empty() && !explanation.truncated {
             explanation.steps.push(ExplanationStep {
                 at_ms: broker.since_ms,
-                kind: EventKind::BrokerUp,
+                kind: TimelineEventKind::BrokerUp,
                 text: "Nothing: it has been up since then, and no fault acts on it.".to_owned(),
                 expected: false,
             });
@@ -219,8 +223,8 @@ impl Observer {
             let partition = self.partitions.by_name(&lost.name.topic, lost.name.partition)?;
             let question = format!("Why are {} acknowledged records lost?", lost.count);
             let rule = ExplanationStep {
-                at_ms: self.moment.at_ms,
-                kind: EventKind::RecordsLost,
+                at_ms: self.time.at_ms,
+                kind: TimelineEventKind::RecordsLost,
                 text: format!("The rule that allows it: {}.", lost.rule),
                 expected: false,
             };
@@ -232,8 +236,8 @@ impl Observer {
         if health.election.is_some() {
             return Some(self.explain_quorum());
         }
-        if let Some(death) = health.last_outage.filter(|death| death.back_at_ms.is_none()) {
-            return self.explain_broker(death.broker);
+        if let Some(outage) = health.last_outage.filter(|outage| outage.back_at_ms.is_none()) {
+            return self.explain_broker(outage.broker);
         }
         match health.worst.first() {
             Some(worst) => {
@@ -252,22 +256,25 @@ impl Observer {
 
     /// Clients that were refused lately, with the ACL that would allow their requests.
     fn explain_denials(&self) -> Option<Explanation> {
-        let since_ms = self.moment.at_ms.saturating_sub(RECENT_MS);
+        let since_ms = self.time.at_ms.saturating_sub(RECENT_MS);
         let mut explanation = self.build_explanation("Why are clients refused?".to_owned(), None, None);
-        let refusals = self.events.since(EventKind::Access, since_ms).filter(|entry| entry.text().contains(NO_RIGHT));
+        let denials = self
+            .events
+            .of_kind_since(TimelineEventKind::Access, since_ms)
+            .filter(|entry| entry.text().contains(UNAUTHORIZED_TEXT));
         let step = |entry: &ClusterEvent| ExplanationStep {
             at_ms: entry.at_ms,
             kind: entry.kind,
             text: format!("{}.", entry.text()),
             expected: false,
         };
-        explanation.steps.extend(refusals.map(step).take(STEPS_MAX));
+        explanation.steps.extend(denials.map(step).take(STEPS_MAX));
         (!explanation.steps.is_empty()).then_some(explanation)
     }
 
     /// The broker that was lost last, if that is recent.
     fn latest_outage(&self) -> Option<&ObservedBroker> {
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let is_recent = |broker: &&ObservedBroker| {
             broker.outage.as_ref().is_some_and(|loss| {
                 loss.start_event.is_some() && loss.back_at_ms.is_none_or(|back| now_ms.saturating_sub(back) < RECENT_MS)
@@ -286,13 +293,13 @@ impl Observer {
         explanation.steps.splice(after..after, self.no_loss_step(loss));
         if let Some(at_ms) = loss.back_at_ms {
             let text = "It came back, copied what it missed, and is in sync again.".to_owned();
-            explanation.steps.push(ExplanationStep { at_ms, kind: EventKind::BrokerUp, text, expected: false });
+            explanation.steps.push(ExplanationStep { at_ms, kind: TimelineEventKind::BrokerUp, text, expected: false });
             if self.partitions.broker_load(broker.id).leaders == 0 {
                 let id = broker.id;
                 let text = format!(
                     "{id} follows everywhere until its preferred partitions are given back to it: elect preferred does so now."
                 );
-                let (at_ms, kind) = (self.moment.at_ms, EventKind::LeaderElected);
+                let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::LeaderElected);
                 explanation.steps.push(ExplanationStep { at_ms, kind, text, expected: true });
             }
         }
@@ -303,13 +310,13 @@ impl Observer {
     fn no_loss_step(&self, loss: &BrokerOutage) -> Option<ExplanationStep> {
         let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.totals().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
-        let (at_ms, kind) = (loss.last_election_ms, EventKind::LeaderElected);
+        let (at_ms, kind) = (loss.last_election_ms, TimelineEventKind::LeaderElected);
         is_lossless.then(|| ExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
     fn add_effects(&self, explanation: &mut Explanation, event: EventId) {
-        use EventKind::{
+        use TimelineEventKind::{
             ControllerElected, ControllerLost, Fenced, HighWatermarkStalled, IsrShrunk, LeaderElected, LeaderLost,
         };
         let is_included = |kind| {
@@ -325,7 +332,7 @@ impl Observer {
             )
         };
         // A high watermark that moves again has only waited for a moment.
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let is_over = |entry: &ClusterEvent| entry.kind == HighWatermarkStalled && !entry.is_ongoing_at(now_ms);
         let following = self.events.consequences_of(event, now_ms);
         for entry in following.into_iter().filter(|entry| is_included(entry.kind) && !is_over(entry)) {
@@ -349,58 +356,60 @@ impl Observer {
     }
 
     /// What a replica that is out of sync waits for.
-    fn expected_rejoin(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<ExplanationStep> {
+    fn expected_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<ExplanationStep> {
         let text = match liveness_of(&self.liveness, missing) {
-            Liveness::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
+            BrokerUpState::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
             ),
-            Liveness::Up { .. } if self.is_cut_from(self.controller, missing) => {
+            BrokerUpState::Up { .. } if self.is_cut_from(self.controller, missing) => {
                 format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
             }
-            Liveness::Up { .. } => {
+            BrokerUpState::Up { .. } => {
                 let (behind, _) = partition.replica_lag(missing);
                 let records = if behind == 1 { "1 record".to_owned() } else { format!("{behind} records") };
                 format!("{missing} fetches what it misses, {records} now, and joins the ISR when it has caught up.")
             }
-            Liveness::Starting => format!("{missing} starts: it fetches what it misses, then it joins the ISR."),
-            Liveness::Suspended => {
+            BrokerUpState::Starting => format!("{missing} starts: it fetches what it misses, then it joins the ISR."),
+            BrokerUpState::Suspended => {
                 format!("{missing} joins the ISR when it is resumed and has fetched what it missed.")
             }
-            Liveness::Dead => format!("{missing} joins the ISR when it is started and has fetched what it missed."),
+            BrokerUpState::Dead => {
+                format!("{missing} joins the ISR when it is started and has fetched what it missed.")
+            }
         };
-        Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::IsrExpanded, text, expected: true })
+        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::IsrExpanded, text, expected: true })
     }
 
     fn is_cut_from(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
         from.is_some_and(|from| self.is_cut_between(from, broker))
     }
 
-    fn expected_fence(&self, broker: BrokerId) -> Option<ExplanationStep> {
+    fn expected_fence_step(&self, broker: BrokerId) -> Option<ExplanationStep> {
         let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let at_ms = self.brokers.get(&broker)?.fence_at_ms(timeout_ms, self.can_predict_fencing())?;
         let time = format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
         );
-        Some(ExplanationStep { at_ms, kind: EventKind::Fenced, text, expected: true })
+        Some(ExplanationStep { at_ms, kind: TimelineEventKind::Fenced, text, expected: true })
     }
 
     /// Why no new leaders can be elected, if that is so.
     fn no_majority_step(&self) -> Option<ExplanationStep> {
-        let contest = self.election_status().filter(|contest| contest.reachable < contest.needed)?;
-        let (down, voters) = (contest.voters - contest.up, contest.voters);
-        let text = match (contest.up < contest.needed, down) {
+        let election = self.election_status().filter(|election| election.reachable < election.needed)?;
+        let (down, voters) = (election.voters - election.up, election.voters);
+        let text = match (election.up < election.needed, down) {
             (true, 1) => format!("1 of {voters} voters is down: no controller can elect another."),
             (true, _) => format!("{down} of {voters} voters are down: no controller can elect another."),
             (false, _) => {
                 "No majority of the voters can talk to each other: no controller can elect another.".to_owned()
             }
         };
-        Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::ControllerLost, text, expected: false })
+        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::ControllerLost, text, expected: false })
     }
 
-    fn expected_shrink(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
-        let slowest = partition.waits_for(PartitionSeverity::Stalled, &self.liveness)?;
+    fn expected_shrink_step(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+        let slowest = partition.blocking_broker(PartitionSeverity::Stalled, &self.liveness)?;
         if !partition.state.isr.contains(&slowest) {
             let text = format!(
                 "It moves when {slowest} is back in sync: {} of min.insync.replicas = {} are.",
@@ -408,8 +417,8 @@ impl Observer {
                 partition.min_isr
             );
             return Some(ExplanationStep {
-                at_ms: self.moment.at_ms,
-                kind: EventKind::IsrExpanded,
+                at_ms: self.time.at_ms,
+                kind: TimelineEventKind::IsrExpanded,
                 text,
                 expected: true,
             });
@@ -419,8 +428,8 @@ impl Observer {
                 "Without a controller, {slowest} stays in the ISR: the high watermark moves when {slowest} fetches."
             );
             return Some(ExplanationStep {
-                at_ms: self.moment.at_ms,
-                kind: EventKind::IsrShrunk,
+                at_ms: self.time.at_ms,
+                kind: TimelineEventKind::IsrShrunk,
                 text,
                 expected: true,
             });
@@ -438,16 +447,16 @@ impl Observer {
         let time = format_with_kafka_default(lag_ms, kafka_defaults().replica_lag_time_max_ms);
         let text = format!("If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){end}");
         let at_ms = partition.stalled_since_ms? + lag_ms;
-        Some(ExplanationStep { at_ms, kind: EventKind::IsrShrunk, text, expected: true })
+        Some(ExplanationStep { at_ms, kind: TimelineEventKind::IsrShrunk, text, expected: true })
     }
 
-    fn expected_return(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+    fn expected_return_step(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
         let last = partition.last_complete_replica()?;
-        let is_down = !matches!(liveness_of(&self.liveness, last), Liveness::Up { .. });
+        let is_down = !matches!(liveness_of(&self.liveness, last), BrokerUpState::Up { .. });
         let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
         is_down.then_some(ExplanationStep {
-            at_ms: self.moment.at_ms,
-            kind: EventKind::LeaderElected,
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::LeaderElected,
             text,
             expected: true,
         })
@@ -455,7 +464,7 @@ impl Observer {
 }
 
 /// The first cause first. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.
-fn reversed(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
+fn chronological(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
     steps.reverse();
     let mut at_ms = 0;
     for step in &mut steps {
@@ -466,6 +475,6 @@ fn reversed(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
 }
 
 /// A chain that is too long is cut; one with a loop simply ends.
-fn is_chain_truncated(is_circle: bool) -> bool {
-    !is_circle
+fn is_chain_truncated(is_cycle: bool) -> bool {
+    !is_cycle
 }

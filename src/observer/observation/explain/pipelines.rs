@@ -1,12 +1,13 @@
 //! Explains why an application falls behind its input.
 //!
-//! Invariants: as in `why`. The application's own work is invisible here, so it is named as the cause only if nothing
+//! Invariants: as in `explain`. The application's own work is invisible here, so it is named as the cause only if nothing
 //! else explains the lag.
 
 use super::super::Observer;
-use super::super::numbers::group_digits;
+use super::super::numbers::format_thousands;
 use crate::view::{
-    Application, Bottleneck, EventKind, Explanation, ExplanationStep, FaultKind, GroupState, PipelineEdge,
+    Explanation, ExplanationStep, FaultKind, GroupState, PipelineApplication, PipelineBottleneck, PipelineEdge,
+    TimelineEventKind,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -15,8 +16,8 @@ use std::collections::BTreeSet;
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
 pub(super) const PAUSE_MS: u64 = 1_000;
 
-fn number(value: u64) -> String {
-    group_digits(i64::try_from(value).unwrap_or(i64::MAX))
+fn format_number(value: u64) -> String {
+    format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
 impl Observer {
@@ -30,7 +31,7 @@ impl Observer {
             None => format!("Does {name} keep up?"),
         };
         let mut explanation = self.build_explanation(question, None, None);
-        let now_ms = self.moment.at_ms;
+        let now_ms = self.time.at_ms;
         let mut add_step =
             |kind, text| explanation.steps.push(ExplanationStep { at_ms: now_ms, kind, text, expected: false });
         let is_explained = [
@@ -39,49 +40,60 @@ impl Observer {
             self.explain_members(one, slow, &mut add_step),
             explain_pause(one, &mut add_step),
         ];
-        if let Some(Bottleneck { takes_per_s, offered_per_s, waits, .. }) = slow {
+        if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = slow {
             if !is_explained.contains(&true) {
                 let text = "Its consumers poll regularly: processing is slower than records arrive.";
-                add_step(EventKind::GroupStable, text.to_owned());
+                add_step(TimelineEventKind::GroupStable, text.to_owned());
             }
-            let (takes, offered, waits) = (number(*takes_per_s), number(*offered_per_s), number(*waits));
+            let (takes, offered, waits) =
+                (format_number(*takes_per_s), format_number(*offered_per_s), format_number(*waits));
             let text = format!("It takes {takes} records/s of {offered}, and {waits} wait.");
-            add_step(EventKind::HighWatermarkStalled, text);
+            add_step(TimelineEventKind::HighWatermarkStalled, text);
         } else if one.throttle_ms == 0 {
             let waits = one.reads.iter().filter_map(|edge| edge.waits).sum::<u64>();
-            add_step(EventKind::GroupStable, format!("It keeps up: {} records wait for it.", number(waits)));
+            add_step(
+                TimelineEventKind::GroupStable,
+                format!("It keeps up: {} records wait for it.", format_number(waits)),
+            );
         }
-        for broker in self.slow_disks_behind(one) {
+        for broker in self.slow_replica_disks(one) {
             self.add_broker_faults(&mut explanation, broker);
         }
         Some(explanation)
     }
 
     /// Adds the quota that it has used up.
-    fn explain_quota(&self, one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+    fn explain_quota(&self, one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
         if one.throttle_ms == 0 {
             return false;
         }
-        if let Some(event) = self.events.newest(EventKind::Throttled, &one.name) {
+        if let Some(event) = self.events.newest_matching(TimelineEventKind::Throttled, &one.name) {
             add_step(event.kind, format!("{}.", event.text()));
         }
         let wait = format_duration(one.throttle_ms);
-        add_step(EventKind::Throttled, format!("Brokers read nothing from it for up to {wait} after a request."));
+        add_step(
+            TimelineEventKind::Throttled,
+            format!("Brokers read nothing from it for up to {wait} after a request."),
+        );
         true
     }
 
     /// Adds its groups that read nothing now because they rebalance.
-    fn explain_rebalances(&self, one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+    fn explain_rebalances(
+        &self,
+        one: &PipelineApplication,
+        add_step: &mut impl FnMut(TimelineEventKind, String),
+    ) -> bool {
         let mut is_explained = false;
         for group in &one.groups {
             let Some(status) = self.groups.status(group, &self.group_context()) else { continue };
-            let since = format_duration(self.moment.at_ms.saturating_sub(status.since_ms));
+            let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,
                 GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
                 _ => format!("Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."),
             };
-            add_step(EventKind::GroupRebalances, text);
+            add_step(TimelineEventKind::GroupRebalances, text);
             is_explained = true;
         }
         is_explained
@@ -90,9 +102,9 @@ impl Observer {
     /// Adds that it has fewer members than partitions.
     fn explain_members(
         &self,
-        one: &Application,
-        slow: Option<&Bottleneck>,
-        add_step: &mut impl FnMut(EventKind, String),
+        one: &PipelineApplication,
+        slow: Option<&PipelineBottleneck>,
+        add_step: &mut impl FnMut(TimelineEventKind, String),
     ) -> bool {
         let Some(slow) = slow else { return false };
         let partitions = self.image.topic_by_name(&slow.topic).map_or(0, |topic| topic.partitions.len());
@@ -102,12 +114,12 @@ impl Observer {
         let subject =
             if one.members == 1 { "One member reads".to_owned() } else { format!("{} members read", one.members) };
         let text = format!("{subject} {partitions} partitions: as many as {partitions} could share the work.");
-        add_step(EventKind::Mark, text);
+        add_step(TimelineEventKind::Mark, text);
         false
     }
 
     /// Brokers with a slow disk that replicate what it writes: `acks=all` waits for them.
-    fn slow_disks_behind(&self, one: &Application) -> BTreeSet<BrokerId> {
+    fn slow_replica_disks(&self, one: &PipelineApplication) -> BTreeSet<BrokerId> {
         let is_slow = |broker: &BrokerId| {
             let disks = self
                 .faults
@@ -124,12 +136,12 @@ impl Observer {
     }
 }
 
-fn explain_pause(one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+fn explain_pause(one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
     let is_long = one.pause_ms >= PAUSE_MS;
     if is_long {
         let text =
             format!("A consumer took {} to process a fetch before its next poll.", format_duration(one.pause_ms));
-        add_step(EventKind::Suspended, text);
+        add_step(TimelineEventKind::Suspended, text);
     }
     is_long
 }

@@ -1,10 +1,10 @@
 //! Explains the state of the metadata quorum: why there is no controller, the candidates, the refused votes, and what
 //! happens next.
 //!
-//! Invariants: as in `why`. A step is marked as observed or expected.
+//! Invariants: as in `explain`. A step is marked as observed or expected.
 
 use super::super::Observer;
-use crate::view::{ElectionStatus, EventKind, Explanation, ExplanationStep, VoteState};
+use crate::view::{ElectionStatus, Explanation, ExplanationStep, TimelineEventKind, VoteState};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -27,8 +27,8 @@ impl Observer {
         explanation
     }
 
-    fn step_now(&self, kind: EventKind, text: String) -> ExplanationStep {
-        ExplanationStep { at_ms: self.moment.at_ms, kind, text, expected: false }
+    fn step_now(&self, kind: TimelineEventKind, text: String) -> ExplanationStep {
+        ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
     }
 
     fn election_steps(&self, election: &ElectionStatus) -> Vec<ExplanationStep> {
@@ -42,13 +42,13 @@ impl Observer {
             };
             let text =
                 format!("{subject}, and a majority is {needed}: no record can be committed and no controller elected.");
-            steps.push(self.step_now(EventKind::ControllerLost, text));
+            steps.push(self.step_now(TimelineEventKind::ControllerLost, text));
         }
         if let Some(split) = &election.split {
             let votes_text: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
             let text =
                 format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", votes_text.join(", "));
-            steps.push(self.step_now(EventKind::ControllerLost, text));
+            steps.push(self.step_now(TimelineEventKind::ControllerLost, text));
         }
         for ballot in self.ballots(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
             let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
@@ -62,14 +62,15 @@ impl Observer {
                 "Broker {} {what} epoch {} and has {} of {needed} votes.",
                 ballot.candidate,
                 ballot.epoch,
-                ballot.granted()
+                ballot.granted_count()
             );
             if !refused.is_empty() {
                 text.push_str(&format!(" {}.", refused.join("; ")));
             }
-            steps.push(self.step_now(EventKind::CandidateStands, text));
+            steps.push(self.step_now(TimelineEventKind::CandidateStands, text));
         }
-        let expected = |at_ms, text| ExplanationStep { at_ms, kind: EventKind::CandidateStands, text, expected: true };
+        let expected =
+            |at_ms, text| ExplanationStep { at_ms, kind: TimelineEventKind::CandidateStands, text, expected: true };
         if let Some((leader, Some(at_ms))) = election.cut_off {
             let text = format!("If nothing changes, {leader} resigns: a majority has not fetched from it.");
             steps.push(expected(at_ms, text));
@@ -81,7 +82,7 @@ impl Observer {
             }
             _ if reachable < needed => {
                 let text = "A controller is elected as soon as a majority of the voters runs and can talk.".to_owned();
-                steps.push(expected(self.moment.at_ms, text));
+                steps.push(expected(self.time.at_ms, text));
             }
             _ => {}
         }
@@ -99,10 +100,10 @@ impl Observer {
             let granted = won.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).map(|(voter, _)| *voter);
             let granted: Vec<BrokerId> = granted.collect();
             let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
-            let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.moment.at_ms);
+            let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.time.at_ms);
             explanation.steps.push(ExplanationStep {
                 at_ms,
-                kind: EventKind::ControllerElected,
+                kind: TimelineEventKind::ControllerElected,
                 text,
                 expected: false,
             });

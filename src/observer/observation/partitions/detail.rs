@@ -8,13 +8,13 @@
 //! Not here: the rows of the Cluster screen (`partition`), and texts.
 
 use super::super::Observer;
-use super::partition::{Liveness, ObservedPartition, ReplicaReport, liveness_of};
+use super::partition::{BrokerUpState, ObservedPartition, ObservedReplica, liveness_of};
 use crate::view::{
-    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaBar, ReplicaDetail, Truncation,
-    TruncationStage, epoch_at,
+    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView, ReplicaView, TruncationStage,
+    TruncationView, epoch_at,
 };
-use kafkarium_engine::io::{LogInfo, LogRead};
-use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, LogDetail, LogRange, ReplicaRole};
+use kafkarium_engine::io::{LogReader, StoreLogSummary};
+use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, LogDetail, PartitionOffsetRange, ReplicaRole};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -34,11 +34,12 @@ const UNKNOWN_OFFSET: i64 = -1;
 
 /// A broker's report of its log in detail.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct LogDetailReport {
+struct CachedLogDetail {
     batches: Arc<[BatchSummary]>,
     epochs: Arc<[(i32, i64)]>,
     /// The rest of the report.
-    inside: LogDetail,
+    #[serde(rename = "inside")]
+    detail: LogDetail,
 }
 
 /// A truncation that happened.
@@ -53,61 +54,61 @@ struct PastTruncation {
 
 /// The log details that brokers report of the selected partition, and the last truncation of each partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct PartitionDetailState {
+pub(crate) struct PartitionDetailTracker {
     #[serde(rename = "looked_into")]
     selected: Option<PartitionId>,
     #[serde(rename = "told", with = "crate::once::values")]
-    reports: BTreeMap<BrokerId, Arc<LogDetailReport>>,
+    reports: BTreeMap<BrokerId, Arc<CachedLogDetail>>,
     /// The ranges that were last read from the stores of brokers that do not answer.
-    read: BTreeMap<BrokerId, LogRange>,
+    read: BTreeMap<BrokerId, PartitionOffsetRange>,
     #[serde(rename = "cuts")]
     truncations: BTreeMap<PartitionId, PastTruncation>,
 }
 
-impl PartitionDetailState {
+impl PartitionDetailTracker {
     /// Selects the partition that brokers report in detail. The details of the last one are kept until another is selected: a broker that has
     /// ended since cannot report them again.
     fn select(&mut self, partition: Option<PartitionId>) {
         self.selected = partition;
         let is_of_another =
-            |report: &Arc<LogDetailReport>| partition.is_some_and(|partition| report.inside.partition != partition);
+            |report: &Arc<CachedLogDetail>| partition.is_some_and(|partition| report.detail.partition != partition);
         if self.reports.values().any(is_of_another) {
             self.reports.clear();
         }
     }
 
-    /// Takes in the details that a broker reports.
+    /// Applies the details that a broker reports.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
-        if let Some(inside) = snapshot.log_detail.as_ref().filter(|inside| Some(inside.partition) == self.selected) {
+        if let Some(detail) = snapshot.log_detail.as_ref().filter(|detail| Some(detail.partition) == self.selected) {
             self.read.remove(&snapshot.broker);
-            self.store_report(snapshot.broker, inside);
+            self.store_report(snapshot.broker, detail);
         }
     }
 
-    fn store_report(&mut self, broker: BrokerId, inside: &LogDetail) {
-        let is_same = |report: &Arc<LogDetailReport>| {
-            let known = &report.inside;
+    fn store_report(&mut self, broker: BrokerId, detail: &LogDetail) {
+        let is_same = |report: &Arc<CachedLogDetail>| {
+            let known = &report.detail;
             (known.partition, known.from, known.last_stable_offset, known.producer_count)
-                == (inside.partition, inside.from, inside.last_stable_offset, inside.producer_count)
-                && known.producers == inside.producers
-                && *report.batches == *inside.batches
-                && *report.epochs == *inside.epochs
+                == (detail.partition, detail.from, detail.last_stable_offset, detail.producer_count)
+                && known.producers == detail.producers
+                && *report.batches == *detail.batches
+                && *report.epochs == *detail.epochs
         };
         if !self.reports.get(&broker).is_some_and(is_same) {
-            let (batches, epochs) = (inside.batches.as_slice().into(), inside.epochs.as_slice().into());
-            let inside = LogDetail { batches: Vec::new(), epochs: Vec::new(), ..inside.clone() };
-            self.reports.insert(broker, Arc::new(LogDetailReport { batches, epochs, inside }));
+            let (batches, epochs) = (detail.batches.as_slice().into(), detail.epochs.as_slice().into());
+            let detail = LogDetail { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
+            self.reports.insert(broker, Arc::new(CachedLogDetail { batches, epochs, detail }));
         }
     }
 
     /// Its size in memory, without the data that it shares with another.
-    pub(crate) fn unshared_bytes(&self, other: &PartitionDetailState) -> usize {
-        let is_own = |(id, report): &(&BrokerId, &Arc<LogDetailReport>)| {
+    pub(crate) fn unshared_bytes(&self, other: &PartitionDetailTracker) -> usize {
+        let is_own = |(id, report): &(&BrokerId, &Arc<CachedLogDetail>)| {
             !other.reports.get(id).is_some_and(|other| Arc::ptr_eq(other, report))
         };
-        let bytes_of = |report: &Arc<LogDetailReport>| {
-            let producers = report.inside.producers.capacity() * 128;
-            size_of::<LogDetailReport>() + size_of_val(&*report.batches) + size_of_val(&*report.epochs) + producers
+        let bytes_of = |report: &Arc<CachedLogDetail>| {
+            let producers = report.detail.producers.capacity() * 128;
+            size_of::<CachedLogDetail>() + size_of_val(&*report.batches) + size_of_val(&*report.epochs) + producers
         };
         let own: usize = self.reports.iter().filter(is_own).map(|(_, report)| bytes_of(report)).sum();
         own + self.truncations.len() * (size_of::<PastTruncation>() + 32)
@@ -122,7 +123,7 @@ impl PartitionDetailState {
         to: i64,
         at_ms: u64,
     ) {
-        let report = self.reports.get(&broker).filter(|report| report.inside.partition == partition);
+        let report = self.reports.get(&broker).filter(|report| report.detail.partition == partition);
         let epoch = report.and_then(|report| epoch_at(&report.epochs, from - 1));
         if self.truncations.len() >= TRUNCATIONS_MAX
             && !self.truncations.contains_key(&partition)
@@ -149,15 +150,15 @@ fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], le
 }
 
 impl Observer {
-    /// Takes in the offsets of a dead broker's logs, as read from its store.
-    pub fn apply_stored_logs(&mut self, broker: BrokerId, logs: &[LogInfo]) {
+    /// Applies the offsets of a dead broker's logs, as read from its store.
+    pub fn apply_stored_logs(&mut self, broker: BrokerId, logs: &[StoreLogSummary]) {
         for log in logs {
             // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
             let Some(partition) = self.partitions.get(log.partition) else { continue };
-            let is_known = |replica_report: &ReplicaReport| {
+            let is_known = |replica_report: &ObservedReplica| {
                 (replica_report.log_start, replica_report.log_end) == (log.start_offset, log.end_offset)
             };
-            if partition.report_of(broker).is_some_and(is_known) {
+            if partition.replica_report(broker).is_some_and(is_known) {
                 continue;
             }
             self.update_partition(log.partition, |partition| {
@@ -173,10 +174,10 @@ impl Observer {
     }
 
     /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
-    pub fn selected_range(&mut self) -> Option<LogRange> {
+    pub fn selected_range(&mut self) -> Option<PartitionOffsetRange> {
         let found = self.last_request.partition_detail.as_ref().and_then(|request| {
             let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
-            Some(LogRange { partition: partition.id, from: request.from, to: request.to })
+            Some(PartitionOffsetRange { partition: partition.id, from: request.from, to: request.to })
         });
         self.xray.select(found.map(|range| range.partition));
         found
@@ -184,7 +185,7 @@ impl Observer {
 
     /// Reads the selected range of a log from the store of a broker that does not answer. Without a selection it costs nothing, and each
     /// range is read once.
-    pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogRead) {
+    pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogReader) {
         let Some(range) = self.selected_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
             return;
         };
@@ -205,8 +206,8 @@ impl Observer {
             return;
         }
         // A store has no list of producers and open transactions: the broker's last report of them remains.
-        let known = self.xray.reports.get(&broker).map(|report| &report.inside);
-        let inside = LogDetail {
+        let known = self.xray.reports.get(&broker).map(|report| &report.detail);
+        let detail = LogDetail {
             partition: range.partition,
             last_stable_offset: known.map_or(UNKNOWN_OFFSET, |known| known.last_stable_offset),
             from: range.from,
@@ -215,7 +216,7 @@ impl Observer {
             producers: known.map_or_else(Vec::new, |known| known.producers.clone()),
             producer_count: known.map_or(0, |known| known.producer_count),
         };
-        self.xray.store_report(broker, &inside);
+        self.xray.store_report(broker, &detail);
     }
 
     /// The details of a partition; `None` if it does not exist.
@@ -224,28 +225,28 @@ impl Observer {
         let row = partition.row(&self.liveness);
         let report = |broker: BrokerId| {
             let report = self.xray.reports.get(&broker);
-            report.filter(|report| report.inside.partition == partition.id)
+            report.filter(|report| report.detail.partition == partition.id)
         };
-        let replicas: Vec<ReplicaDetail> = row
+        let replicas: Vec<ReplicaLogView> = row
             .replicas
             .iter()
-            .map(|bar| ReplicaDetail {
+            .map(|bar| ReplicaLogView {
                 broker: bar.broker,
                 role: bar.role,
-                leader_epoch: partition.report_of(bar.broker).map(|replica_report| replica_report.leader_epoch),
+                leader_epoch: partition.replica_report(bar.broker).map(|replica_report| replica_report.leader_epoch),
                 log_start: bar.log_start,
                 log_end: bar.log_end,
                 in_isr: bar.in_isr,
                 behind: bar.behind,
                 diverges_at: self.diverges_at(partition, bar),
-                batches_from: report(bar.broker).map_or(0, |report| report.inside.from),
+                batches_from: report(bar.broker).map_or(0, |report| report.detail.from),
                 // An attached cluster does not report batches.
                 batches: report(bar.broker).filter(|_| !self.is_attached).map(|report| Arc::clone(&report.batches)),
                 epochs: report(bar.broker).map(|report| Arc::clone(&report.epochs)).unwrap_or_default(),
             })
             .collect();
-        let of_leader = partition.state.leader.and_then(report).map(|report| &report.inside);
-        let producers = of_leader.map(|inside| inside.producers.as_slice()).unwrap_or_default();
+        let of_leader = partition.state.leader.and_then(report).map(|report| &report.detail);
+        let producers = of_leader.map(|detail| detail.producers.as_slice()).unwrap_or_default();
         let (previous, next) = self.partitions.neighbours(&row.name);
         Some(Box::new(PartitionDetailView {
             is_attached: self.is_attached,
@@ -259,7 +260,7 @@ impl Observer {
             high_watermark: row.high_watermark,
             records_per_s: row.records_per_s,
             stalled_since_ms: row.stalled_since_ms,
-            last_stable_offset: of_leader.map(|inside| inside.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
+            last_stable_offset: of_leader.map(|detail| detail.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
             reason: row.reason,
             producers: producers
                 .iter()
@@ -268,8 +269,8 @@ impl Observer {
                     transactional_id: self.coordinated.transactional_id(&self.liveness, known.summary.producer_id),
                 })
                 .collect(),
-            producer_count: of_leader.map(|inside| inside.producer_count),
-            truncation: self.truncation(partition, &replicas),
+            producer_count: of_leader.map(|detail| detail.producer_count),
+            truncation: self.truncation_view(partition, &replicas),
             follower_readers: self.follower_readers(partition),
             name: row.name,
             replicas,
@@ -277,14 +278,14 @@ impl Observer {
     }
 
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.
-    fn diverges_at(&self, partition: &ObservedPartition, bar: &ReplicaBar) -> Option<i64> {
+    fn diverges_at(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
         let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
-        let (ahead, own) = (partition.report_of(leader)?, partition.report_of(bar.broker)?);
+        let (ahead, own) = (partition.replica_report(leader)?, partition.replica_report(bar.broker)?);
         if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {
             return None;
         }
         let at = match (self.xray.reports.get(&bar.broker), self.xray.reports.get(&leader)) {
-            (Some(one), Some(other)) if one.inside.partition == partition.id => {
+            (Some(one), Some(other)) if one.detail.partition == partition.id => {
                 common_prefix_end(&one.epochs, own.log_end, &other.epochs, ahead.log_end)
             }
             _ => own.log_end - i64::try_from(bar.to_truncate).unwrap_or(0),
@@ -293,17 +294,17 @@ impl Observer {
         (at < own.log_end && !is_ahead_only).then_some(at)
     }
 
-    fn truncation(&self, partition: &ObservedPartition, replicas: &[ReplicaDetail]) -> Option<Truncation> {
+    fn truncation_view(&self, partition: &ObservedPartition, replicas: &[ReplicaLogView]) -> Option<TruncationView> {
         let leader = partition.state.leader;
         let leader_epoch = partition.state.leader_epoch;
         let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
         if let Some((replica, to, from)) = coming {
-            let is_up = matches!(liveness_of(&self.liveness, replica.broker), Liveness::Up { .. });
+            let is_up = matches!(liveness_of(&self.liveness, replica.broker), BrokerUpState::Up { .. });
             let knows = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
             let stage = if is_up && knows { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
             let epoch = replica.epoch_at(from - 1);
             let broker = replica.broker;
-            return Some(Truncation {
+            return Some(TruncationView {
                 broker,
                 leader,
                 from,
@@ -317,14 +318,14 @@ impl Observer {
         }
         let PastTruncation { broker, from, to, epoch, at_ms } = *self.xray.truncations.get(&partition.id)?;
         let replica = replicas.iter().find(|replica| replica.broker == broker)?;
-        let is_fresh = self.moment.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
+        let is_fresh = self.time.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
         let stage = if is_fresh || replica.log_end? <= to && !replica.in_isr {
             TruncationStage::Truncated
         } else {
             TruncationStage::Rejoining
         };
         let is_over = stage == TruncationStage::Rejoining && replica.in_isr;
-        Some(Truncation { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
+        Some(TruncationView { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
     }
 }
 
@@ -336,7 +337,7 @@ mod tests {
     fn logs_diverge_where_their_epochs_do() {
         let old = [(6, 604), (7, 772)];
         let new = [(6, 604), (7, 772), (8, 840)];
-        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that nobody else has");
+        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that no other replica has");
         assert_eq!(common_prefix_end(&old, 830, &new, 873), 830, "behind, and the same");
         assert_eq!(common_prefix_end(&new, 866, &new, 873), 866);
         assert_eq!(common_prefix_end(&old, 854, &new, 840), 840, "the new leader has written nothing yet");

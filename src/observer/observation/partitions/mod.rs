@@ -4,21 +4,21 @@
 //! subtracts it before it adds the new values. A change costs O(log n), and a view costs its visible rows; only another
 //! order or filter needs a pass over all.
 //!
-//! Not here: events and their causes (`facts`).
+//! Not here: events and their causes (`events`).
 
 pub(super) mod detail;
 pub(super) mod partition;
 pub(super) mod ranked_set;
 pub(super) mod topics;
 
-use super::shared_map::SharedMap;
+use super::shared_map::CowMap;
 use crate::view::{
-    FoldedPartitions, PartitionName, PartitionRow, PartitionRows, PartitionSeverity, PartitionTotals, PipelineTopic,
-    RowSort, ViewRequest, WorstPartition,
+    CollapsedPartitions, PartitionName, PartitionRow, PartitionRows, PartitionSeverity, PartitionSort, PartitionTotals,
+    PipelineTopic, UnhealthyPartition, ViewRequest,
 };
 use kafkarium_engine::observe::ReplicaSnapshot;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
-use partition::{BrokerLiveness, ObservedPartition, PartitionRates, ReplicaUpdate};
+use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRates};
 use ranked_set::RankedSet;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -30,11 +30,11 @@ use topics::ObservedTopics;
 const NAME_BYTES: usize = 48;
 
 /// The order of the rows: by group, with internal topics last in each, then by the user's sort order, then by name.
-type RowKey = (u8, bool, Reverse<u64>, PartitionName);
+type PartitionRowKey = (u8, bool, Reverse<u64>, PartitionName);
 
 /// The counts of one broker's partitions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct BrokerLoad {
+pub(crate) struct BrokerPartitionCounts {
     pub(super) leaders: u32,
     pub(super) replicas: u32,
     /// Records a second that are written to the partitions it leads.
@@ -46,24 +46,24 @@ pub(crate) struct BrokerLoad {
 
 /// The rows in the order and with the filter of the last request.
 #[derive(Debug, Clone, Default)]
-struct Listing {
-    sort: RowSort,
+struct PartitionListing {
+    sort: PartitionSort,
     filter: String,
     /// Internal topics whose partitions have a row each; `None`: all.
     opened: Option<BTreeSet<Arc<str>>>,
     /// The counts in the shared row of each of the others.
-    folded: BTreeMap<Arc<str>, FoldedPartitions>,
-    rows: RankedSet<RowKey>,
+    folded: BTreeMap<Arc<str>, CollapsedPartitions>,
+    rows: RankedSet<PartitionRowKey>,
     /// It comes from a file, which has no rows.
     is_unsorted: bool,
 }
 
-fn folded_severity(folded: FoldedPartitions) -> PartitionSeverity {
+fn folded_severity(folded: CollapsedPartitions) -> PartitionSeverity {
     if folded.under_replicated > 0 { PartitionSeverity::MissingCopy } else { PartitionSeverity::Healthy }
 }
 
 /// The row that the partitions of a topic share.
-fn folded_row(name: &PartitionName, folded: FoldedPartitions) -> PartitionRow {
+fn folded_row(name: &PartitionName, folded: CollapsedPartitions) -> PartitionRow {
     PartitionRow {
         name: name.clone(),
         folded,
@@ -84,9 +84,9 @@ fn folded_row(name: &PartitionName, folded: FoldedPartitions) -> PartitionRow {
     }
 }
 
-impl Listing {
-    fn unsorted() -> Listing {
-        Listing { is_unsorted: true, ..Listing::default() }
+impl PartitionListing {
+    fn unsorted() -> PartitionListing {
+        PartitionListing { is_unsorted: true, ..PartitionListing::default() }
     }
 
     fn is_built_for(&self, request: &ViewRequest) -> bool {
@@ -94,7 +94,7 @@ impl Listing {
     }
 
     /// Whether a partition shares the row of its topic. One that lets clients wait has its own.
-    fn folds(&self, partition: &ObservedPartition) -> bool {
+    fn is_folded(&self, partition: &ObservedPartition) -> bool {
         // A filter for a name shows every partition that matches.
         let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
         let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
@@ -106,24 +106,24 @@ impl Listing {
 
     /// Adds a partition to the list.
     fn add(&mut self, partition: &ObservedPartition) {
-        if !self.folds(partition) {
-            self.rows.insert(self.key(partition));
+        if !self.is_folded(partition) {
+            self.rows.insert(self.sort_key(partition));
             return;
         }
-        self.fold(partition, |count| *count += 1);
+        self.update_folded(partition, |count| *count += 1);
     }
 
     /// Removes a partition from the list, with the same values as when it was added.
     fn remove(&mut self, partition: &ObservedPartition) {
-        if !self.folds(partition) {
-            self.rows.remove(&self.key(partition));
+        if !self.is_folded(partition) {
+            self.rows.remove(&self.sort_key(partition));
             return;
         }
-        self.fold(partition, |count| *count -= 1);
+        self.update_folded(partition, |count| *count -= 1);
     }
 
     /// Adds a partition to the shared row of its topic, or removes it.
-    fn fold(&mut self, partition: &ObservedPartition, step: impl Fn(&mut u32)) {
+    fn update_folded(&mut self, partition: &ObservedPartition, step: impl Fn(&mut u32)) {
         let topic = &partition.name.topic;
         let before = self.folded.remove(topic);
         let mut folded = before.unwrap_or_default();
@@ -143,24 +143,24 @@ impl Listing {
         }
     }
 
-    fn key(&self, partition: &ObservedPartition) -> RowKey {
+    fn sort_key(&self, partition: &ObservedPartition) -> PartitionRowKey {
         let counted = &partition.counted;
         let weight = match self.sort {
-            RowSort::WorstFirst | RowSort::Name => 0,
-            RowSort::RecordsBehind => counted.behind_max,
-            RowSort::Rate => counted.watermark_per_s,
+            PartitionSort::WorstFirst | PartitionSort::Name => 0,
+            PartitionSort::RecordsBehind => counted.behind_max,
+            PartitionSort::Rate => counted.watermark_per_s,
         };
-        (self.group(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
+        (self.sort_group(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
     }
 
     /// The sort key of the row that the partitions of a topic share.
-    fn folded_key(&self, topic: &Arc<str>, folded: FoldedPartitions) -> RowKey {
-        (self.group(folded_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
+    fn folded_key(&self, topic: &Arc<str>, folded: CollapsedPartitions) -> PartitionRowKey {
+        (self.sort_group(folded_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
     }
 
     /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
-    fn group(&self, severity: PartitionSeverity) -> u8 {
-        let is_one_of_two = self.sort != RowSort::WorstFirst && severity != PartitionSeverity::Healthy;
+    fn sort_group(&self, severity: PartitionSeverity) -> u8 {
+        let is_one_of_two = self.sort != PartitionSort::WorstFirst && severity != PartitionSeverity::Healthy;
         if is_one_of_two { 0 } else { severity as u8 }
     }
 
@@ -176,14 +176,14 @@ impl Listing {
 /// All counts and rankings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct PartitionCounters {
-    shares: BTreeMap<BrokerId, BrokerLoad>,
+    shares: BTreeMap<BrokerId, BrokerPartitionCounts>,
     totals: PartitionTotals,
     under_replicated: u32,
     /// All partitions that are not healthy, worst first.
     #[serde(with = "crate::once")]
     attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
-    #[serde(skip, default = "Listing::unsorted")]
-    listing: Listing,
+    #[serde(skip, default = "PartitionListing::unsorted")]
+    listing: PartitionListing,
     topics: ObservedTopics,
 }
 
@@ -241,7 +241,7 @@ impl PartitionCounters {
 /// All partitions of a cluster, with their totals and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ObservedPartitions {
-    map: SharedMap<PartitionId, ObservedPartition>,
+    map: CowMap<PartitionId, ObservedPartition>,
     /// Only changes with the topics, so copies share it.
     #[serde(with = "crate::once")]
     names: Arc<BTreeMap<PartitionName, PartitionId>>,
@@ -291,20 +291,20 @@ impl ObservedPartitions {
     }
 
     /// The rate of writes to a topic, and its state.
-    pub(super) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
-        self.tally.topics.topic_flow(name, samples)
+    pub(super) fn pipeline_topic(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
+        self.tally.topics.pipeline_topic(name, samples)
     }
 
     pub(super) fn under_replicated(&self) -> u32 {
         self.tally.under_replicated
     }
 
-    pub(super) fn broker_load(&self, broker: BrokerId) -> BrokerLoad {
+    pub(super) fn broker_load(&self, broker: BrokerId) -> BrokerPartitionCounts {
         self.tally.shares.get(&broker).copied().unwrap_or_default()
     }
 
     /// The partitions with this prefix, by name.
-    pub(super) fn starting_with(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
+    pub(super) fn with_prefix(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
         let topic = start.rsplit_once('-').map_or(start, |(topic, _)| topic).to_owned();
         let from = PartitionName::new(&topic, i32::MIN);
         self.names.range(from..).map(|(name, _)| name).take_while(move |name| name.topic.starts_with(topic.as_str()))
@@ -359,7 +359,7 @@ impl ObservedPartitions {
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaSnapshot,
-    ) -> Option<ReplicaUpdate> {
+    ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
         partition.replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
     }
@@ -375,7 +375,7 @@ impl ObservedPartitions {
         &mut self,
         id: PartitionId,
         now_ms: u64,
-        liveness: &BrokerLiveness,
+        liveness: &LivenessByBroker,
         change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
     ) -> Option<(T, SeverityChange)> {
         let partition = self.map.get_mut(&id)?;
@@ -399,12 +399,12 @@ impl ObservedPartitions {
     }
 
     /// The requested window of rows.
-    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &BrokerLiveness) -> PartitionRows {
+    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &LivenessByBroker) -> PartitionRows {
         if !self.tally.listing.is_built_for(request) {
             self.rebuild_listing(request);
         }
         let listing = &self.tally.listing;
-        let row = |key: &RowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
+        let row = |key: &PartitionRowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
             Some(folded) => Some(folded_row(&key.3, *folded)),
             None => self.names.get(&key.3).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
         };
@@ -415,7 +415,7 @@ impl ObservedPartitions {
                 return listing.folded.get(&name.topic).map(|folded| listing.folded_key(&name.topic, *folded));
             }
             let partition = self.map.get(self.names.get(name)?)?;
-            (!listing.folds(partition)).then(|| listing.key(partition))
+            (!listing.is_folded(partition)).then(|| listing.sort_key(partition))
         });
         self.rows_touched += rows.len();
         PartitionRows {
@@ -428,23 +428,23 @@ impl ObservedPartitions {
     }
 
     fn rebuild_listing(&mut self, request: &ViewRequest) {
-        let mut listing = Listing {
+        let mut listing = PartitionListing {
             sort: request.sort,
             filter: request.filter.clone(),
             opened: request.opened.clone(),
-            ..Listing::default()
+            ..PartitionListing::default()
         };
         self.rows_touched += self.map.len();
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
         let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
-            passing.partition(|one| listing.folds(one));
-        listing.rows = shown.into_iter().map(|partition| listing.key(partition)).collect();
+            passing.partition(|one| listing.is_folded(one));
+        listing.rows = shown.into_iter().map(|partition| listing.sort_key(partition)).collect();
         folded.into_iter().for_each(|partition| listing.add(partition));
         self.tally.listing = listing;
     }
 
     /// At most three of each severity except healthy, worst first.
-    pub(super) fn worst(&self, liveness: &BrokerLiveness) -> Vec<WorstPartition> {
+    pub(super) fn worst(&self, liveness: &LivenessByBroker) -> Vec<UnhealthyPartition> {
         let severities = [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy];
         let first = |severity: PartitionSeverity| {
             let from = (severity, false, PartitionName::new("", i32::MIN));
@@ -452,11 +452,11 @@ impl ObservedPartitions {
         };
         let describe = |(severity, _, name): &(PartitionSeverity, bool, PartitionName)| {
             let partition = self.map.get(self.names.get(name)?)?;
-            Some(WorstPartition {
+            Some(UnhealthyPartition {
                 name: name.clone(),
                 severity: *severity,
                 since_ms: partition.severity_since_ms,
-                waits_for: partition.waits_for(*severity, liveness),
+                waits_for: partition.blocking_broker(*severity, liveness),
             })
         };
         severities.into_iter().flat_map(first).filter_map(describe).collect()
@@ -468,7 +468,7 @@ impl ObservedPartitions {
     }
 
     /// The partitions in a window of rows, in the order of the last request.
-    pub(super) fn window(&self, first: usize, count: usize) -> impl Iterator<Item = PartitionId> {
+    pub(super) fn ids_in_window(&self, first: usize, count: usize) -> impl Iterator<Item = PartitionId> {
         self.tally.listing.rows.iter_from(first).take(count).filter_map(|(.., name)| self.names.get(name).copied())
     }
 

@@ -7,7 +7,7 @@
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
 use crate::meter::RateMeter;
-use crate::view::{FoldedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
+use crate::view::{CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaStatus, ReplicaView};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{self, ElectionReason, EventId, ReplicaSnapshot};
@@ -21,7 +21,7 @@ pub(crate) const STALL_MS: u64 = 300;
 
 /// The state of a broker, as far as its replicas depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Liveness {
+pub(crate) enum BrokerUpState {
     /// It answers.
     Up {
         /// It has come back and has not caught up yet.
@@ -34,19 +34,19 @@ pub(crate) enum Liveness {
 }
 
 /// The states of all brokers.
-pub(crate) type BrokerLiveness = BTreeMap<BrokerId, Liveness>;
+pub(crate) type LivenessByBroker = BTreeMap<BrokerId, BrokerUpState>;
 
-pub(crate) fn liveness_of(liveness: &BrokerLiveness, broker: BrokerId) -> Liveness {
-    liveness.get(&broker).copied().unwrap_or(Liveness::Dead)
+pub(crate) fn liveness_of(liveness: &LivenessByBroker, broker: BrokerId) -> BrokerUpState {
+    liveness.get(&broker).copied().unwrap_or(BrokerUpState::Dead)
 }
 
-fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
-    matches!(liveness_of(liveness, broker), Liveness::Up { .. })
+fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
+    matches!(liveness_of(liveness, broker), BrokerUpState::Up { .. })
 }
 
 /// A broker's last report of its replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ReplicaReport {
+pub(crate) struct ObservedReplica {
     pub(crate) broker: BrokerId,
     pub(crate) role: observe::ReplicaRole,
     pub(crate) leader_epoch: i32,
@@ -69,14 +69,14 @@ pub(crate) struct PartitionRates {
 
 /// A broker's report of its replica, if it changes something.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ReplicaUpdate {
-    report: ReplicaReport,
-    of_leader: Option<LeaderReport>,
+pub(crate) struct ObservedReplicaUpdate {
+    report: ObservedReplica,
+    of_leader: Option<LeaderProgress>,
 }
 
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
-struct LeaderReport {
+struct LeaderProgress {
     stalled_since_ms: Option<u64>,
     watermark_per_s: u64,
     end_per_s: u64,
@@ -119,7 +119,7 @@ pub(crate) struct ObservedPartition {
     pub(crate) state: Arc<PartitionState>,
     pub(crate) min_isr: u32,
     #[serde(rename = "seen")]
-    pub(crate) replica_reports: Vec<ReplicaReport>,
+    pub(crate) replica_reports: Vec<ObservedReplica>,
     pub(crate) leader_since_ms: u64,
     /// The last leader, even if there is none now.
     pub(crate) last_leader: Option<BrokerId>,
@@ -164,7 +164,7 @@ impl ObservedPartition {
     /// Its size in memory, without the controller's state.
     pub(crate) fn memory_bytes(&self) -> usize {
         let listed = self.last_event_isr.capacity() * size_of::<BrokerId>();
-        let report = self.replica_reports.capacity() * size_of::<ReplicaReport>();
+        let report = self.replica_reports.capacity() * size_of::<ObservedReplica>();
         size_of::<ObservedPartition>()
             + listed
             + report
@@ -213,11 +213,11 @@ impl ObservedPartition {
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaSnapshot,
-    ) -> Option<ReplicaUpdate> {
+    ) -> Option<ObservedReplicaUpdate> {
         let leader_end = self.reference_end();
-        let before = self.report_of(broker);
+        let before = self.replica_report(broker);
         let gap = |end: i64| leader_end.map(|leader_end| leader_end - end);
-        let report = ReplicaReport {
+        let report = ObservedReplica {
             broker,
             role: replica.role,
             leader_epoch: replica.leader_epoch,
@@ -236,7 +236,7 @@ impl ObservedPartition {
             && replica.role == observe::ReplicaRole::Leader
             && replica.leader_epoch >= self.state.leader_epoch;
         if !leads {
-            return (!is_same).then_some(ReplicaUpdate { report, of_leader: None });
+            return (!is_same).then_some(ObservedReplicaUpdate { report, of_leader: None });
         }
         let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
         let (watermark, end) = (unsigned(replica.high_watermark), unsigned(replica.log_end));
@@ -249,12 +249,12 @@ impl ObservedPartition {
         rates.watermark.record(at_ms, watermark);
         rates.end.record(at_ms, end);
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
-        let of_leader = Some(LeaderReport { stalled_since_ms, watermark_per_s, end_per_s });
-        (!is_unchanged).then_some(ReplicaUpdate { report, of_leader })
+        let of_leader = Some(LeaderProgress { stalled_since_ms, watermark_per_s, end_per_s });
+        (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 
     /// Stores a report.
-    pub(crate) fn apply_update(&mut self, update: ReplicaUpdate) {
+    pub(crate) fn apply_update(&mut self, update: ObservedReplicaUpdate) {
         let report = update.report;
         match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
             Some(known) => *known = report,
@@ -275,7 +275,7 @@ impl ObservedPartition {
                 report.persisted_end = report.persisted_end.min(log_end);
             }
             // It ended before it could report a new partition.
-            None if self.state.replicas.contains(&broker) => self.replica_reports.push(ReplicaReport {
+            None if self.state.replicas.contains(&broker) => self.replica_reports.push(ObservedReplica {
                 broker,
                 role: observe::ReplicaRole::Idle,
                 leader_epoch: self.state.leader_epoch,
@@ -290,18 +290,18 @@ impl ObservedPartition {
         }
     }
 
-    pub(crate) fn report_of(&self, broker: BrokerId) -> Option<&ReplicaReport> {
+    pub(crate) fn replica_report(&self, broker: BrokerId) -> Option<&ObservedReplica> {
         self.replica_reports.iter().find(|report| report.broker == broker)
     }
 
     /// The leader that can be reached.
-    pub(crate) fn leader(&self, liveness: &BrokerLiveness) -> Option<BrokerId> {
+    pub(crate) fn leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
         self.state.reachable_leader(|broker| is_up(liveness, broker))
     }
 
     /// The log end offset that replicas are compared with: the leader's, or the highest.
     fn reference_end(&self) -> Option<i64> {
-        let of_leader = self.state.leader.and_then(|leader| self.report_of(leader)).map(|report| report.log_end);
+        let of_leader = self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_end);
         of_leader.or_else(|| self.replica_reports.iter().map(|report| report.log_end).max())
     }
 
@@ -316,12 +316,12 @@ impl ObservedPartition {
     /// The member of the ISR that holds the high watermark back: the follower that has persisted the least.
     pub(crate) fn slowest_in_sync(&self) -> Option<BrokerId> {
         let others = self.state.isr.iter().filter(|broker| Some(**broker) != self.state.leader);
-        let end = |broker: &BrokerId| self.report_of(*broker).map_or(-1, |report| report.persisted_end);
+        let end = |broker: &BrokerId| self.replica_report(*broker).map_or(-1, |report| report.persisted_end);
         others.copied().min_by_key(end)
     }
 
     /// The broker that blocks the partition.
-    pub(crate) fn waits_for(&self, severity: PartitionSeverity, liveness: &BrokerLiveness) -> Option<BrokerId> {
+    pub(crate) fn blocking_broker(&self, severity: PartitionSeverity, liveness: &LivenessByBroker) -> Option<BrokerId> {
         match severity {
             PartitionSeverity::NoLeader => self.last_complete_replica().filter(|broker| !is_up(liveness, *broker)),
             PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
@@ -336,7 +336,7 @@ impl ObservedPartition {
     }
 
     /// What the partition adds to the totals now.
-    pub(crate) fn contribution(&self, now_ms: u64, liveness: &BrokerLiveness) -> PartitionContribution {
+    pub(crate) fn contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionContribution {
         let leader = self.leader(liveness);
         let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
@@ -355,7 +355,7 @@ impl ObservedPartition {
             records_per_s: leader.map_or(0, |_| self.end_per_s),
             watermark_per_s: leader.map_or(0, |_| self.watermark_per_s),
             behind_max: replicas.iter().map(|(_, _, behind)| *behind).max().unwrap_or(0),
-            bytes: self.bytes(),
+            bytes: self.size_bytes(),
             moving: self.reassignment_bytes(),
             replicas,
         }
@@ -363,8 +363,8 @@ impl ObservedPartition {
 
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
     fn reassignment_bytes(&self) -> Option<(u64, u64)> {
-        let total = self.bytes();
-        let copied = |broker: &BrokerId| match self.report_of(*broker) {
+        let total = self.size_bytes();
+        let copied = |broker: &BrokerId| match self.replica_report(*broker) {
             _ if self.state.isr.contains(broker) => total,
             report => report.map_or(0, |report| report.size_bytes.min(total)),
         };
@@ -374,14 +374,15 @@ impl ObservedPartition {
             .then(|| (adding.iter().map(copied).sum(), total.saturating_mul(adding.len() as u64)))
     }
 
-    fn bytes(&self) -> u64 {
-        let of_leader = self.state.leader.and_then(|leader| self.report_of(leader)).map(|report| report.size_bytes);
+    fn size_bytes(&self) -> u64 {
+        let of_leader =
+            self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.size_bytes);
         of_leader.or_else(|| self.replica_reports.iter().map(|report| report.size_bytes).max()).unwrap_or(0)
     }
 
     /// The lag of a replica in records, and how many of its own records it will truncate.
     pub(crate) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
-        let (Some(end), Some(report)) = (self.reference_end(), self.report_of(broker)) else { return (0, 0) };
+        let (Some(end), Some(report)) = (self.reference_end(), self.replica_report(broker)) else { return (0, 0) };
         if self.state.leader == Some(broker) {
             return (0, 0);
         }
@@ -395,37 +396,37 @@ impl ObservedPartition {
         (unsigned(end - shared), unsigned(to_cut))
     }
 
-    fn replica_role(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &BrokerLiveness) -> ReplicaRole {
+    fn replica_role(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &LivenessByBroker) -> ReplicaStatus {
         let in_isr = self.state.isr.contains(&broker);
-        let report = self.report_of(broker);
+        let report = self.replica_report(broker);
         let is_back = match liveness_of(liveness, broker) {
-            Liveness::Dead if self.last_complete_replica() == Some(broker) => return ReplicaRole::LastComplete,
-            Liveness::Dead => return ReplicaRole::Dead,
-            Liveness::Suspended => return ReplicaRole::Suspended,
-            Liveness::Starting => return ReplicaRole::CatchingUp,
-            Liveness::Up { is_back } => is_back,
+            BrokerUpState::Dead if self.last_complete_replica() == Some(broker) => return ReplicaStatus::LastComplete,
+            BrokerUpState::Dead => return ReplicaStatus::Dead,
+            BrokerUpState::Suspended => return ReplicaStatus::Suspended,
+            BrokerUpState::Starting => return ReplicaStatus::CatchingUp,
+            BrokerUpState::Up { is_back } => is_back,
         };
         if leader == Some(broker) {
-            ReplicaRole::Leader
+            ReplicaStatus::Leader
         } else if report.is_some_and(|report| report.role == observe::ReplicaRole::Truncating) {
-            ReplicaRole::Truncating
+            ReplicaStatus::Truncating
         } else if in_isr {
-            ReplicaRole::InSync
+            ReplicaStatus::InSync
         } else if is_back || self.state.adding.contains(&broker) || report.is_some_and(|report| report.is_catching_up) {
-            ReplicaRole::CatchingUp
+            ReplicaStatus::CatchingUp
         } else {
-            ReplicaRole::OutOfSync
+            ReplicaStatus::OutOfSync
         }
     }
 
     /// Its row in the console.
-    pub(crate) fn row(&self, liveness: &BrokerLiveness) -> PartitionRow {
+    pub(crate) fn row(&self, liveness: &LivenessByBroker) -> PartitionRow {
         let leader = self.leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
             let (behind, to_truncate) = self.replica_lag(*broker);
-            let report = self.report_of(*broker);
-            ReplicaBar {
+            let report = self.replica_report(*broker);
+            ReplicaView {
                 broker: *broker,
                 role: self.replica_role(*broker, leader, liveness),
                 log_start: report.map_or(0, |report| report.log_start),
@@ -435,10 +436,10 @@ impl ObservedPartition {
                 in_isr: self.state.isr.contains(broker),
             }
         };
-        let log_start = leader.and_then(|leader| self.report_of(leader)).map(|report| report.log_start);
+        let log_start = leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_start);
         PartitionRow {
             name: self.name.clone(),
-            folded: FoldedPartitions::default(),
+            folded: CollapsedPartitions::default(),
             severity,
             leader,
             leader_epoch: self.state.leader_epoch,
@@ -454,16 +455,16 @@ impl ObservedPartition {
             high_watermark: self.high_watermark,
             records_per_s: leader.and(self.high_watermark).map(|_| self.watermark_per_s),
             stalled_since_ms: self.stalled_since_ms.filter(|_| severity == PartitionSeverity::Stalled),
-            reason: self.reason(liveness),
+            reason: self.stall_reason(liveness),
         }
     }
 
-    fn reason(&self, liveness: &BrokerLiveness) -> String {
+    fn stall_reason(&self, liveness: &LivenessByBroker) -> String {
         let severity = self.counted.severity;
-        match (severity, self.waits_for(severity, liveness)) {
+        match (severity, self.blocking_broker(severity, liveness)) {
             (PartitionSeverity::NoLeader, waits_for) => match (self.state.leader, waits_for) {
                 (_, Some(broker)) if self.state.leader.is_none() => format!("waits for {broker}"),
-                (Some(leader), _) if liveness_of(liveness, leader) == Liveness::Suspended => {
+                (Some(leader), _) if liveness_of(liveness, leader) == BrokerUpState::Suspended => {
                     format!("{leader} is suspended")
                 }
                 (Some(leader), _) => format!("{leader} is down"),

@@ -100,10 +100,10 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// How many members from the first on satisfy a condition that holds for a prefix of them.
-    pub(crate) fn count_while(&self, holds: impl Fn(&K) -> bool) -> usize {
-        let at = self.chunks.partition_point(|chunk| holds(chunk.last().expect("no chunk is empty")));
+    pub(crate) fn count_while(&self, predicate: impl Fn(&K) -> bool) -> usize {
+        let at = self.chunks.partition_point(|chunk| predicate(chunk.last().expect("no chunk is empty")));
         let before: usize = self.chunks[..at].iter().map(|chunk| chunk.len()).sum();
-        before + self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(holds))
+        before + self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(predicate))
     }
 
     /// The members from an index on.
@@ -130,14 +130,14 @@ mod tests {
         let mut rng = Prng::new(7);
         let (mut ranking, mut model) = (RankedSet::default(), BTreeSet::new());
         for step in 0..20_000 {
-            let key = rng.below(3_000);
+            let key = rng.next_below(3_000);
             if rng.chance(3, 5) {
                 assert_eq!(ranking.insert(key), model.insert(key));
             } else {
                 assert_eq!(ranking.remove(&key), model.remove(&key));
             }
             if step % 500 == 0 {
-                let first = usize::try_from(rng.below(3_000)).expect("small");
+                let first = usize::try_from(rng.next_below(3_000)).expect("small");
                 let window: Vec<u64> = ranking.iter_from(first).take(40).copied().collect();
                 assert_eq!(window, model.iter().skip(first).take(40).copied().collect::<Vec<_>>());
                 assert_eq!(ranking.rank(&key), model.range(..key).count());

@@ -5,14 +5,14 @@
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
-use super::super::shared_map::SharedMap;
+use super::super::shared_map::CowMap;
 use super::partition::PartitionContribution;
 use super::ranked_set::RankedSet;
-use crate::meter::SampleRing;
+use crate::meter::TimeSeriesRing;
 use crate::partition_name::is_internal;
 use crate::view::{
-    PartitionSeverity, PipelineTopic, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow,
-    TopicSetting, TopicSort, TopicSums, TopicsRequest, TopicsView,
+    PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail, TopicRow,
+    TopicSetting, TopicSort, TopicTotals, TopicsView, TopicsViewRequest,
 };
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
@@ -28,7 +28,7 @@ use std::sync::Arc;
 /// The interval between samples of a rate, in milliseconds.
 const RATE_EVERY_MS: u64 = 1_000;
 /// How many samples are kept of each topic.
-const RATES: usize = 60;
+const RATE_SAMPLES: usize = 60;
 
 /// Sums over the partitions of a topic.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ struct TopicCounters {
     moving: u32,
     records_per_s: u64,
     bytes: u64,
-    rates: SampleRing<u64>,
+    rates: TimeSeriesRing<u64>,
     /// It was written to since it became known.
     is_sampled: bool,
 }
@@ -57,7 +57,7 @@ impl Default for TopicCounters {
             moving: 0,
             records_per_s: 0,
             bytes: 0,
-            rates: SampleRing::new(RATE_EVERY_MS, RATES),
+            rates: TimeSeriesRing::new(RATE_EVERY_MS, RATE_SAMPLES),
             is_sampled: false,
         }
     }
@@ -82,7 +82,7 @@ type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
 
 /// The rows that match a filter, in order.
 #[derive(Debug, Clone, Default)]
-struct Listing {
+struct TopicListing {
     internal: bool,
     filter: String,
     sort: TopicSort,
@@ -91,12 +91,12 @@ struct Listing {
     is_unsorted: bool,
 }
 
-impl Listing {
-    fn unsorted() -> Listing {
-        Listing { is_unsorted: true, ..Listing::default() }
+impl TopicListing {
+    fn unsorted() -> TopicListing {
+        TopicListing { is_unsorted: true, ..TopicListing::default() }
     }
 
-    fn key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
+    fn sort_key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
         let name = Arc::clone(name);
         match self.sort {
             TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
@@ -120,11 +120,11 @@ impl Listing {
 /// All topics of a cluster, with the sums of their partitions and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ObservedTopics {
-    known: SharedMap<Arc<str>, TopicCounters>,
-    own: TopicSums,
-    internal: TopicSums,
-    #[serde(skip, default = "Listing::unsorted")]
-    listing: Listing,
+    known: CowMap<Arc<str>, TopicCounters>,
+    own: TopicTotals,
+    internal: TopicTotals,
+    #[serde(skip, default = "TopicListing::unsorted")]
+    listing: TopicListing,
     sampled_at: Option<u64>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
@@ -139,7 +139,7 @@ impl ObservedTopics {
             self.known.insert(Arc::clone(name), TopicCounters::default());
         }
         let topic = self.known.get_mut(name).expect("it was put in");
-        let before = self.listing.key(name, topic);
+        let before = self.listing.sort_key(name, topic);
         let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
         let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
@@ -162,7 +162,7 @@ impl ObservedTopics {
         sum(sums.bytes.get_or_insert(0), counted.bytes);
         topic.is_sampled |= topic.records_per_s > 0;
         sums.topics += u32::from(is_new);
-        let after = self.listing.key(name, topic);
+        let after = self.listing.sort_key(name, topic);
         if (is_new || before != after) && self.listing.matches_filter(name) {
             self.listing.rows.remove(&before);
             self.listing.rows.insert(after);
@@ -170,12 +170,12 @@ impl ObservedTopics {
     }
 
     /// The rate of writes to a topic, and its state.
-    pub(crate) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
+    pub(crate) fn pipeline_topic(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
         let topic = self.known.get(name)?;
         Some(PipelineTopic {
             records_per_s: topic.records_per_s,
             severity: topic.severity(),
-            history: topic.rates.newest(samples.clamp(1, RATES)),
+            history: topic.rates.newest(samples.clamp(1, RATE_SAMPLES)),
             ..PipelineTopic::default()
         })
     }
@@ -185,7 +185,7 @@ impl ObservedTopics {
         if self.known.get(name).is_some_and(|topic| topic.partitions == 0)
             && let Some(topic) = self.known.remove(name)
         {
-            self.listing.rows.remove(&self.listing.key(name, &topic));
+            self.listing.rows.remove(&self.listing.sort_key(name, &topic));
             let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
             sums.topics -= 1;
         }
@@ -216,18 +216,18 @@ impl ObservedTopics {
     /// The requested topics.
     pub(crate) fn view(
         &mut self,
-        request: &TopicsRequest,
+        request: &TopicsViewRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
     ) -> TopicsView {
-        let Listing { internal, filter, sort, is_unsorted, .. } = &self.listing;
+        let TopicListing { internal, filter, sort, is_unsorted, .. } = &self.listing;
         if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
             self.rebuild_listing(request);
         }
         let rows = &self.listing.rows;
         let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
         let selected =
-            selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.key(name, topic))));
+            selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic))));
         let selected_index = selected.unwrap_or(0);
         let row = |key: &TopicRowKey| self.row(&key.3, request, image, cluster);
         let detail = rows.iter_from(selected_index).next().and_then(row);
@@ -237,26 +237,26 @@ impl ObservedTopics {
             rows: window,
             first_row: request.first_row,
             total: rows.len(),
-            own: TopicSums { bytes: self.own.bytes.or(Some(0)), ..self.own },
-            internal: TopicSums { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
+            own: TopicTotals { bytes: self.own.bytes.or(Some(0)), ..self.own },
+            internal: TopicTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
             selected_index,
             detail: detail.map(|row| Box::new(TopicDetail { settings: settings(&row.name, image, cluster), row })),
         }
     }
 
-    fn rebuild_listing(&mut self, request: &TopicsRequest) {
+    fn rebuild_listing(&mut self, request: &TopicsViewRequest) {
         let (internal, filter, sort) = (request.internal, request.filter.clone(), request.sort);
-        let listing = Listing { internal, filter, sort, ..Listing::default() };
+        let listing = TopicListing { internal, filter, sort, ..TopicListing::default() };
         self.rows_touched += self.known.len();
         let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));
-        let rows = passing.map(|(name, topic)| listing.key(name, topic)).collect();
-        self.listing = Listing { rows, ..listing };
+        let rows = passing.map(|(name, topic)| listing.sort_key(name, topic)).collect();
+        self.listing = TopicListing { rows, ..listing };
     }
 
     fn row(
         &self,
         name: &Arc<str>,
-        request: &TopicsRequest,
+        request: &TopicsViewRequest,
         image: &MetadataImage,
         cluster: &ClusterConfig,
     ) -> Option<TopicRow> {
@@ -307,16 +307,16 @@ fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<
 }
 
 /// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
-pub(crate) fn preview_placement(request: &PlacementRequest, image: &MetadataImage) -> PlacementView {
+pub(crate) fn preview_placement(request: &PlacementPreviewRequest, image: &MetadataImage) -> PlacementPreview {
     let replicas = usize::try_from(request.replicas).unwrap_or(usize::MAX);
     let mut rng = Prng::new(u64::from(request.replicas));
     let mut placer = ReplicaPlacer::new(image, &mut rng);
     match placer.validate_replication_factor(replicas) {
-        Ok(()) => PlacementView {
+        Ok(()) => PlacementPreview {
             request: request.clone(),
             rows: (0..request.partitions).map(|_| placer.place(replicas)).collect(),
             problem: String::new(),
         },
-        Err(problem) => PlacementView { request: request.clone(), rows: Vec::new(), problem },
+        Err(problem) => PlacementPreview { request: request.clone(), rows: Vec::new(), problem },
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //! 89 4B 52 45 43 0D 0A   its mark: `KREC` between bytes that a transfer as text would change
 //! 01                     the format's version
-//! zstd, with a checksum  MessagePack: a head, every state from the oldest on, and the present with all facts
+//! zstd, with a checksum  MessagePack: a head, every state from the oldest on, and the present with all events
 //! ```
 //!
 //! Structures are maps with the names of their fields, variants have their names. So a later version can read the file
@@ -17,8 +17,8 @@
 //! Not here: when a state is recorded (`recorder`), and what it contains (`past`).
 
 use super::super::Observer;
-use super::recorder::Recorder;
 pub use super::recorder::Recording;
+use super::recorder::StateRecorder;
 use crate::once::{with_read_table, with_write_table};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ use std::sync::Arc;
 /// The first bytes of every recording.
 const MAGIC: [u8; 7] = *b"\x89KREC\r\n";
 /// The part of it that survives a transfer as text.
-const NAME: &[u8] = b"KREC";
+const MAGIC_TEXT: &[u8] = b"KREC";
 /// The newest version of the format, which is written.
 pub const VERSION: u8 = 1;
 /// The largest file, in bytes.
@@ -40,10 +40,10 @@ pub const CONTENT_MAX: u64 = 512 << 20;
 /// The maximum depth of nested lists and maps.
 const DEPTH_MAX: usize = 100;
 /// zstd's default. Recorded states are similar, so a higher level gains little.
-const LEVEL: i32 = 3;
+const ZSTD_LEVEL: i32 = 3;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct FileHeader {
+struct RecordingHeader {
     /// The version of the program that wrote it.
     program: String,
     #[serde(rename = "pictures")]
@@ -81,7 +81,7 @@ impl Recording {
     pub fn to_bytes(&self) -> Result<Vec<u8>, String> {
         let mut frames = &self.frames[..];
         loop {
-            match self.pack(frames) {
+            match self.encode(frames) {
                 Ok(bytes) if bytes.len() <= SIZE_MAX => return Ok(bytes),
                 Err(error) if frames.is_empty() => return Err(format!("the recording cannot be written: {error}")),
                 Ok(_) if frames.is_empty() => return Err("the cluster is too large for a recording".to_owned()),
@@ -91,13 +91,13 @@ impl Recording {
         }
     }
 
-    fn pack(&self, frames: &[Arc<Observer>]) -> io::Result<Vec<u8>> {
+    fn encode(&self, frames: &[Arc<Observer>]) -> io::Result<Vec<u8>> {
         let mut file = MAGIC.to_vec();
         file.push(VERSION);
-        let mut packer = zstd::Encoder::new(file, LEVEL)?;
+        let mut packer = zstd::Encoder::new(file, ZSTD_LEVEL)?;
         packer.include_checksum(true)?;
         let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
-        let head = FileHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
+        let head = RecordingHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
         let mut to = rmp_serde::Serializer::new(&mut content).with_struct_map();
         let written = with_write_table(|| {
             head.serialize(&mut to)?;
@@ -120,7 +120,7 @@ impl Recording {
             return Err(if is_prefix { RecordingError::Truncated } else { RecordingError::NotARecording });
         };
         if mark != MAGIC {
-            let was_text = bytes.windows(NAME.len()).take(4).any(|part| part == NAME);
+            let was_text = bytes.windows(MAGIC_TEXT.len()).take(4).any(|part| part == MAGIC_TEXT);
             let damaged = || RecordingError::Damaged("it was sent as text on its way here".to_owned());
             return Err(if was_text { damaged() } else { RecordingError::NotARecording });
         }
@@ -128,13 +128,13 @@ impl Recording {
             None => Err(RecordingError::Truncated),
             Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingError::NewerFormat(*version)),
             Some(_) if bytes.len() > SIZE_MAX => Err(RecordingError::TooLarge),
-            Some((_, packed)) => unpack(packed),
+            Some((_, packed)) => decode(packed),
         }
     }
 
     /// The recorded states and the present one, for viewing.
-    pub fn open(self) -> (Recorder, Observer) {
-        (Recorder::from_frames(self.frames), self.present)
+    pub fn open(self) -> (StateRecorder, Observer) {
+        (StateRecorder::from_frames(self.frames), self.present)
     }
 }
 
@@ -145,12 +145,12 @@ fn deserializer<R: Read>(content: R) -> rmp_serde::Deserializer<ReadReader<R>> {
     deserializer
 }
 
-fn unpack(packed: &[u8]) -> Result<Recording, RecordingError> {
+fn decode(packed: &[u8]) -> Result<Recording, RecordingError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
     let mut from = deserializer(&mut content);
     let read = with_read_table(|| {
-        let head = FileHeader::deserialize(&mut from)?;
+        let head = RecordingHeader::deserialize(&mut from)?;
         let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
         let frames = frames.collect::<Result<Vec<_>, _>>()?;
         Ok(Recording { frames, present: Observer::deserialize(&mut from)? })
@@ -178,7 +178,7 @@ fn to_recording_error(error: &io::Error) -> RecordingError {
 /// Writes a recording to a new file. Returns a message for the user.
 ///
 /// # Errors
-/// In words: the file exists already, or cannot be written.
+/// If the file exists already, or cannot be written.
 pub fn write_new_file(path: &Path, recording: &[u8]) -> Result<String, String> {
     let shown = path.display();
     let written = File::create_new(path).and_then(|mut file| file.write_all(recording));
@@ -231,9 +231,9 @@ mod tests {
 
     #[test]
     fn a_file_that_ends_early_or_has_other_content_is_rejected() {
-        let header = rmp_serde::to_vec_named(&FileHeader { program: "0".to_owned(), frames: 1 }).expect("written");
+        let header = rmp_serde::to_vec_named(&RecordingHeader { program: "0".to_owned(), frames: 1 }).expect("written");
         let read = |content: &[u8]| {
-            let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, LEVEL).expect("compressed")].concat();
+            let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, ZSTD_LEVEL).expect("compressed")].concat();
             Recording::read(&file[..]).expect_err("no recording").to_string()
         };
         for end in 0..=header.len() {

@@ -7,10 +7,10 @@
 //! Not here: which states are kept, and for how long (`recorder`).
 
 use super::super::groups::ObservedGroups;
-use super::super::{ClockReading, Observer, STRIP_EVERY_MS};
-use crate::meter::SampleRing;
+use super::super::{ClusterTime, Observer, STRIP_EVERY_MS};
+use crate::meter::TimeSeriesRing;
 use crate::rules::RuleChecker;
-use crate::view::{AttachedStatus, Capabilities, ClockMode, ClusterView, HostInfo, Timeline, ViewRequest};
+use crate::view::{AttachedClusterStatus, ClockMode, ClusterView, HostCapabilities, HostInfo, Timeline, ViewRequest};
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl Observer {
         Observer {
             setup: Arc::clone(&self.setup),
             is_attached: self.is_attached,
-            moment: self.moment,
+            time: self.time,
             brokers: self.brokers.clone(),
             liveness: self.liveness.clone(),
             image: Arc::clone(&self.image),
@@ -35,13 +35,13 @@ impl Observer {
             partitions: self.partitions.clone_for_recording(),
             coordinated: self.coordinated.clone(),
             events: self.events.ongoing_only(),
-            stalls: SampleRing::new(STRIP_EVERY_MS, 1),
-            bytes_in: SampleRing::new(STRIP_EVERY_MS, 1),
+            stalls: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
+            bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             faults: self.faults.clone(),
             links: self.links.clone(),
             ledger: self.ledger.clone(),
             notice: self.notice.clone(),
-            http: self.http.clone(),
+            http_url: self.http_url.clone(),
             settings: self.settings.clone(),
             unknown_since_ms: self.unknown_since_ms,
             // Rules are not checked there.
@@ -68,29 +68,29 @@ impl Observer {
     }
 
     /// Adapts an observer from a file: the name and the capabilities of its host no longer apply.
-    pub fn reopen(&mut self, name: &str, can: Capabilities) {
+    pub fn reopen(&mut self, name: &str, can: HostCapabilities) {
         let setup = Arc::make_mut(&mut self.setup);
         (setup.name, setup.can, setup.quit_loses) = (name.to_owned(), can, None);
-        (self.notice, self.http) = (None, None);
+        (self.notice, self.http_url) = (None, None);
     }
 
     pub fn host_info(&self) -> HostInfo {
         HostInfo {
             name: self.setup.name.clone(),
             bootstrap_servers: self.setup.bootstrap_servers.clone(),
-            http: self.http.clone(),
+            http: self.http_url.clone(),
             settings: self.settings.clone(),
             can: self.setup.can,
             notice: self.notice.clone(),
             quit_loses: self.setup.quit_loses.clone(),
             world: None,
             // The host of an attached cluster adds the details.
-            attached: self.is_attached.then(AttachedStatus::default),
+            attached: self.is_attached.then(AttachedClusterStatus::default),
         }
     }
 
     /// An empty observer of the same cluster, which the first recorded state is compared with.
-    pub(crate) fn blank(&self) -> Observer {
+    pub(crate) fn empty_clone(&self) -> Observer {
         let setup = Arc::unwrap_or_clone(Arc::clone(&self.setup));
         let blank = Observer::new(setup);
         Observer { groups: ObservedGroups::default(), ..blank }
@@ -103,8 +103,8 @@ impl Observer {
         let (window_ms, columns) = (request.window_ms, request.strip_samples);
         Timeline {
             end_ms,
-            stalls: self.stalls.columns_until(end_ms, window_ms, columns, most),
-            bytes_in: self.bytes_in.columns_until(end_ms, window_ms, columns, mean),
+            stalls: self.stalls.downsample_until(end_ms, window_ms, columns, most),
+            bytes_in: self.bytes_in.downsample_until(end_ms, window_ms, columns, mean),
             ..self.events.timeline(end_ms, window_ms)
         }
     }
@@ -113,8 +113,8 @@ impl Observer {
     pub(crate) fn view_past(&mut self, past: &mut Observer, request: &ViewRequest) -> ClusterView {
         // The present counts as shown although it is not: it is drawn when the user returns to it.
         self.shown = (self.revision + self.events.revision, self.progress);
-        let behind_ms = self.moment.at_ms.saturating_sub(past.moment.at_ms);
-        past.moment = ClockReading { clock: ClockMode::Rewound { behind_ms }, ..past.moment };
+        let behind_ms = self.time.at_ms.saturating_sub(past.time.at_ms);
+        past.time = ClusterTime { clock: ClockMode::Rewound { behind_ms }, ..past.time };
         self.swap_event_history(past);
         let view = past.view(request);
         self.swap_event_history(past);

@@ -5,10 +5,10 @@
 //! second old state is dropped before any recent one, and states with an event last. Recording a state costs only what
 //! has changed since the last one. Viewing a state costs as much as a view of the present, and delays no other reader.
 //!
-//! Not here: the content of a state (`past`), and events, which the present has (`facts`).
+//! Not here: the content of a state (`past`), and events, which the present has (`events`).
 
 use super::super::Observer;
-use crate::view::{ClusterView, RecordedRange, ViewRequest};
+use crate::view::{ClusterView, RecordedTimeRange, ViewRequest};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub const FRAME_INTERVAL_MS: u64 = 250;
 
 /// After this time fewer states are kept, in milliseconds.
 pub const FULL_DETAIL_MS: u64 = 60_000;
-/// ... one this often, in milliseconds, besides those that first show a fact.
+/// ... one this often, in milliseconds, besides those that first show an event.
 pub const OLD_FRAME_INTERVAL_MS: u64 = 1_000;
 
 /// The limits of a recording.
@@ -34,11 +34,11 @@ pub const LIMITS: RecordingLimits = RecordingLimits { span_ms: 600_000, frames: 
 
 /// A recorded state.
 #[derive(Debug)]
-struct Frame {
+struct RecordedFrame {
     at_ms: u64,
-    /// The newest fact that it shows.
+    /// The newest event that it shows.
     last_event_id: u64,
-    /// It shows a fact that the one before does not.
+    /// It shows an event that the one before does not.
     is_first_after_event: bool,
     /// Its size in memory, without the data that it shares with the one before.
     bytes: usize,
@@ -46,7 +46,7 @@ struct Frame {
     observer: Arc<Observer>,
 }
 
-/// The recorded states of a cluster: see [`Recorder::recording`].
+/// The recorded states of a cluster: see [`StateRecorder::recording`].
 #[derive(Debug)]
 pub struct Recording {
     pub(crate) frames: Vec<Arc<Observer>>,
@@ -55,10 +55,10 @@ pub struct Recording {
 
 /// Records the observed state of a live cluster several times a second, within limits of time and memory.
 #[derive(Debug)]
-pub struct Recorder {
+pub struct StateRecorder {
     limits: RecordingLimits,
-    frames: VecDeque<Frame>,
-    bytes: usize,
+    frames: VecDeque<RecordedFrame>,
+    memory_bytes: usize,
     /// The index up to which the older half has been thinned.
     thinned: usize,
     /// The time up to which states were dropped because of their age.
@@ -67,25 +67,25 @@ pub struct Recorder {
     last_viewed: Option<(u64, Observer)>,
 }
 
-impl Default for Recorder {
-    fn default() -> Recorder {
-        Recorder::new(LIMITS)
+impl Default for StateRecorder {
+    fn default() -> StateRecorder {
+        StateRecorder::new(LIMITS)
     }
 }
 
-impl Recorder {
+impl StateRecorder {
     /// An empty recorder.
-    pub fn new(limits: RecordingLimits) -> Recorder {
-        Recorder { limits, frames: VecDeque::new(), bytes: 0, thinned: 0, aged_ms: 0, last_viewed: None }
+    pub fn new(limits: RecordingLimits) -> StateRecorder {
+        StateRecorder { limits, frames: VecDeque::new(), memory_bytes: 0, thinned: 0, aged_ms: 0, last_viewed: None }
     }
 
     /// A recorder with the states of a file. It records nothing more.
-    pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> Recorder {
-        let mut recorder = Recorder::default();
+    pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> StateRecorder {
+        let mut recorder = StateRecorder::default();
         for observer in frames {
-            let (at_ms, last_event_id) = (observer.moment().at_ms, observer.events.last_id());
+            let (at_ms, last_event_id) = (observer.time().at_ms, observer.events.last_id());
             let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
-            recorder.frames.push_back(Frame { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
+            recorder.frames.push_back(RecordedFrame { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
         }
         recorder
     }
@@ -107,13 +107,13 @@ impl Recorder {
     }
 
     /// Their approximate size in memory.
-    pub fn bytes(&self) -> usize {
-        self.bytes
+    pub fn memory_bytes(&self) -> usize {
+        self.memory_bytes
     }
 
     /// Records a state, if one is due. Called after every round of snapshots.
     pub fn record(&mut self, live: &Observer) {
-        let (at_ms, last_event_id) = (live.moment().at_ms, live.events.last_id());
+        let (at_ms, last_event_id) = (live.time().at_ms, live.events.last_id());
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;
             // Facts can arrive while the cluster is paused.
@@ -129,22 +129,22 @@ impl Recorder {
         let observer = Arc::new(live.clone_for_recording());
         let bytes = match before {
             Some(before) => observer.unshared_bytes(&before.observer),
-            None => observer.unshared_bytes(&observer.blank()),
+            None => observer.unshared_bytes(&observer.empty_clone()),
         };
-        self.bytes += bytes;
-        self.frames.push_back(Frame { at_ms, last_event_id, is_first_after_event, bytes, observer });
+        self.memory_bytes += bytes;
+        self.frames.push_back(RecordedFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove(0);
             self.thinned = self.thinned.saturating_sub(1);
         }
-        self.thin_aged(at_ms);
-        while self.frames.len() > self.limits.frames || self.bytes > self.limits.bytes {
-            self.thin();
+        self.downsample_old_frames(at_ms);
+        while self.frames.len() > self.limits.frames || self.memory_bytes > self.limits.bytes {
+            self.drop_one_frame();
         }
     }
 
     /// Drops states that can be spared from those that have become old since the last call.
-    fn thin_aged(&mut self, now_ms: u64) {
+    fn downsample_old_frames(&mut self, now_ms: u64) {
         loop {
             let index = self.frames.partition_point(|frame| frame.at_ms <= self.aged_ms);
             let Some(frame) = self.frames.get(index).filter(|frame| frame.at_ms + FULL_DETAIL_MS < now_ms) else {
@@ -160,31 +160,31 @@ impl Recorder {
     }
 
     fn pop_back(&mut self) {
-        self.bytes -= self.frames.pop_back().map_or(0, |frame| frame.bytes);
+        self.memory_bytes -= self.frames.pop_back().map_or(0, |frame| frame.bytes);
     }
 
     /// Removes a state. What it shared with the next one now counts as the next one's.
     fn remove(&mut self, index: usize) {
         let Some(removed) = self.frames.remove(index) else { return };
-        self.bytes -= removed.bytes;
+        self.memory_bytes -= removed.bytes;
         let before = index.checked_sub(1).and_then(|index| self.frames.get(index));
         let Some(next) = self.frames.get(index) else { return };
         let bytes = match before {
             Some(before) => next.observer.unshared_bytes(&before.observer),
-            None => next.observer.unshared_bytes(&next.observer.blank()),
+            None => next.observer.unshared_bytes(&next.observer.empty_clone()),
         };
         let next = &mut self.frames[index];
-        self.bytes = self.bytes - next.bytes + bytes;
+        self.memory_bytes = self.memory_bytes - next.bytes + bytes;
         next.bytes = bytes;
         next.is_first_after_event |= removed.is_first_after_event;
     }
 
     /// Removes one state: every other one of the older half, in turn. If none can be spared, it removes the oldest.
-    fn thin(&mut self) {
+    fn drop_one_frame(&mut self) {
         if self.frames.len() <= 1 {
             // A single state is too large: nothing is recorded then.
             self.frames.clear();
-            self.bytes = 0;
+            self.memory_bytes = 0;
             return;
         }
         let old = self.frames.len() / 2;
@@ -212,13 +212,13 @@ impl Recorder {
     }
 
     /// The recorded range, seen from the present.
-    pub fn range_until_now(&mut self) -> Option<RecordedRange> {
+    pub fn range_until_now(&mut self) -> Option<RecordedTimeRange> {
         self.last_viewed = None;
         self.range_around(None)
     }
 
     /// The recorded range around a state, or around the present.
-    fn range_around(&self, index: Option<usize>) -> Option<RecordedRange> {
+    fn range_around(&self, index: Option<usize>) -> Option<RecordedTimeRange> {
         let (first, last) = (self.frames.front()?, self.frames.back()?);
         let at = |index: usize| self.frames.get(index).map(|frame| frame.at_ms);
         let position = index.unwrap_or(self.frames.len());
@@ -229,7 +229,7 @@ impl Recorder {
         };
         let newest_known = index.map_or(u64::MAX, |index| self.frames[index].last_event_id);
         let later = self.frames.partition_point(|frame| frame.last_event_id <= newest_known);
-        Some(RecordedRange {
+        Some(RecordedTimeRange {
             first_ms: first.at_ms,
             last_ms: last.at_ms,
             previous_ms: before.map(|before| before.at_ms),

@@ -1,25 +1,25 @@
 //! The observer with snapshots and events written by hand.
 
 use super::*;
-use crate::ledger::RecordLoss;
+use crate::ledger::AckedRecordLoss;
 use crate::observation::partition::PartitionContribution;
 use crate::view::{
-    ClockMode, ExplainSubject, PartitionName, PartitionSeverity, QuorumRole, RowSort, Severity, TopicSort,
-    TopicsRequest,
+    ClockMode, EffectSeverity, ExplainSubject, PartitionName, PartitionSeverity, PartitionSort, QuorumRoleView,
+    TopicSort, TopicsViewRequest,
 };
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, ClusterQuery as _, PartitionMetric, ReplicaList};
+use kafkarium_command::predicate::{ClusterMetric, ClusterQuery as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::group::classic::GroupState;
+use kafkarium_engine::group::classic::ClassicGroupState;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_engine::group::snapshot::{GroupSnapshot, MemberSnapshot};
-use kafkarium_engine::io::LogInfo;
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
+use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{
-    self, BrokerSnapshot, ElectionReason, Event, QuorumRole as Role, QuorumSnapshot, ReplicaRole, ReplicaSnapshot,
-    TruncationReason,
+    self, BrokerEvent, BrokerSnapshot, ElectionReason, QuorumRole as Role, QuorumSnapshot, ReplicaRole,
+    ReplicaSnapshot, TruncationReason,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
@@ -45,7 +45,7 @@ struct FakeHost {
     down: Vec<BrokerId>,
 }
 
-fn b(id: i32) -> BrokerId {
+fn broker_id(id: i32) -> BrokerId {
     BrokerId(id)
 }
 
@@ -60,12 +60,12 @@ fn named(name: &str) -> PartitionArg {
 impl FakeHost {
     /// Three running brokers, and `orders` with this many partitions of three replicas, led in turn.
     fn new(partitions: i32) -> FakeHost {
-        let ids = [b(1), b(2), b(3)];
+        let ids = [broker_id(1), broker_id(2), broker_id(3)];
         let cluster = ClusterConfig::preset(Timing::Lab, "test", 3);
         let setup = ObserverConfig {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
-            can: Capabilities::default(),
+            can: HostCapabilities::default(),
             quit_loses: None,
             utc_offset_s: 0,
             cluster,
@@ -76,29 +76,29 @@ impl FakeHost {
             image.brokers.insert(id, registration(id, false));
             image.voters.insert(id, DirectoryId(Uuid::nil()));
         }
-        let mut world = FakeHost {
+        let mut host = FakeHost {
             observer: Observer::new(setup),
             now_ms: 1_000,
             image,
             seqs: 0,
             ends: BTreeMap::new(),
             stalled: BTreeMap::new(),
-            controller: b(1),
+            controller: broker_id(1),
             down: Vec::new(),
         };
-        world.add_topic("orders", 100, partitions);
-        world.advance(0);
+        host.add_topic("orders", 100, partitions);
+        host.advance(0);
         for id in ids {
-            world.observer.set_broker_state(id, BrokerState::Starting, None);
-            world.observer.set_broker_state(id, BrokerState::Running, None);
+            host.observer.set_broker_state(id, BrokerState::Starting, None);
+            host.observer.set_broker_state(id, BrokerState::Running, None);
         }
-        world.report_snapshots();
-        world
+        host.report_snapshots();
+        host
     }
 
     fn add_topic(&mut self, name: &str, id: u128, partitions: i32) {
         let topic = TopicId(Uuid::from_u128(id));
-        let replicas = |number: i32| (0..3).map(|index| b((number + index) % 3 + 1)).collect::<Vec<_>>();
+        let replicas = |number: i32| (0..3).map(|index| broker_id((number + index) % 3 + 1)).collect::<Vec<_>>();
         let states = (0..partitions).map(|number| (number, PartitionState::new(replicas(number), replicas(number))));
         let image = TopicImage { name: name.into(), id: topic, partitions: states.collect() };
         self.image.topics.insert(topic, Arc::new(image));
@@ -122,12 +122,12 @@ impl FakeHost {
     /// Lets time pass.
     fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
-        self.observer.set_time(ClockReading { at_ms: self.now_ms, wall_ms: 0, clock: ClockMode::default() });
+        self.observer.set_time(ClusterTime { at_ms: self.now_ms, wall_ms: 0, clock: ClockMode::default() });
     }
 
     /// Every broker that is up reports a snapshot.
     fn report_snapshots(&mut self) {
-        for id in [b(1), b(2), b(3)].into_iter().filter(|id| !self.down.contains(id)) {
+        for id in [broker_id(1), broker_id(2), broker_id(3)].into_iter().filter(|id| !self.down.contains(id)) {
             let snapshot = self.snapshot_of(id);
             self.observer.apply_snapshot(&snapshot);
         }
@@ -171,7 +171,7 @@ impl FakeHost {
             epochs: vec![(1, 0)],
             snapshot_end: None,
             high_watermark: 10,
-            voters: vec![b(1), b(2), b(3)],
+            voters: vec![broker_id(1), broker_id(2), broker_id(3)],
             votes_granted: Vec::new(),
             votes_refused: Vec::new(),
             failed_elections: 0,
@@ -207,30 +207,30 @@ impl FakeHost {
     fn event(&mut self, broker: BrokerId, cause: Option<EventId>, kind: observe::EventKind) -> EventId {
         self.seqs += 1;
         let id = EventId { broker, seq: self.seqs };
-        self.observer.apply_event(&Event { id, cause, at: Instant::from_millis(self.now_ms), kind });
+        self.observer.apply_event(&BrokerEvent { id, cause, at: Instant::from_millis(self.now_ms), kind });
         id
     }
 
     /// Kills broker 2. The controller has not noticed yet.
     fn kill_2(&mut self) -> EventId {
         self.advance(100);
-        let event = self.observer.set_broker_state(b(2), BrokerState::Killed, None);
-        self.down.push(b(2));
+        let event = self.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
+        self.down.push(broker_id(2));
         event
     }
 
     /// The controller fences broker 2 and elects new leaders.
     fn fail_over(&mut self) {
         self.advance(600);
-        self.fence(b(2), true);
-        let fenced = self.event(b(1), None, observe::EventKind::BrokerFenced { broker: b(2) });
+        self.fence(broker_id(2), true);
+        let fenced = self.event(broker_id(1), None, observe::EventKind::BrokerFenced { broker: broker_id(2) });
         let all: Vec<(PartitionId, bool)> =
-            self.image.partitions().map(|(id, _, state)| (id, state.leader == Some(b(2)))).collect();
+            self.image.partitions().map(|(id, _, state)| (id, state.leader == Some(broker_id(2)))).collect();
         // One step of the controller, partition by partition: each event names the previous one as its cause, as brokers do.
         let mut cause = fenced;
         for (id, was_led) in all {
             if was_led {
-                let isr = [b(1), b(3)];
+                let isr = [broker_id(1), broker_id(3)];
                 let leader = *isr.iter().max_by_key(|broker| self.end(**broker, id)).expect("two are left");
                 self.change(id, |state| {
                     (state.leader, state.leader_epoch) = (Some(leader), state.leader_epoch + 1);
@@ -238,12 +238,12 @@ impl FakeHost {
                 let leader_epoch = self.image.partition(id).expect("it is there").leader_epoch;
                 let (leader, reason) = (Some(leader), ElectionReason::InSync);
                 let elected = observe::EventKind::LeaderElected { partition: id, leader, leader_epoch, reason };
-                cause = self.event(b(1), Some(cause), elected);
+                cause = self.event(broker_id(1), Some(cause), elected);
             }
-            self.change(id, |state| state.isr.retain(|broker| *broker != b(2)));
+            self.change(id, |state| state.isr.retain(|broker| *broker != broker_id(2)));
             let isr = self.image.partition(id).expect("it is there").isr.clone();
             let changed = observe::EventKind::IsrChanged { partition: id, isr, elr: Vec::new(), shrunk: true };
-            cause = self.event(b(1), Some(cause), changed);
+            cause = self.event(broker_id(1), Some(cause), changed);
         }
         self.report_snapshots();
     }
@@ -252,16 +252,16 @@ impl FakeHost {
         self.observer.view(&ViewRequest::default())
     }
 
-    fn predict(&self, line: &str) -> (Severity, String) {
+    fn predict(&self, line: &str) -> (EffectSeverity, String) {
         let reported = self.observer.predict_effect(&parse_line(line).expect("a line of the language"));
-        reported.map(|reported| (reported.severity, reported.text)).expect("something to say")
+        reported.map(|reported| (reported.severity, reported.text)).expect("a prediction")
     }
 
     fn explain(&mut self, about: ExplainSubject) -> Vec<String> {
         let request = ViewRequest { explain: Some(about), ..ViewRequest::default() };
-        let why = self.observer.view(&request).explanation.expect("there is something to ask");
-        let question = std::iter::once(why.question);
-        question.chain(why.steps.into_iter().map(|step| step.text)).collect()
+        let explanation = self.observer.view(&request).explanation.expect("there is an explanation");
+        let question = std::iter::once(explanation.question);
+        question.chain(explanation.steps.into_iter().map(|step| step.text)).collect()
     }
 }
 
@@ -281,59 +281,59 @@ fn registration(id: BrokerId, fenced: bool) -> BrokerImage {
 
 #[test]
 fn a_healthy_cluster_is_shown_as_such() {
-    let mut world = FakeHost::new(6);
+    let mut host = FakeHost::new(6);
     for _ in 0..20 {
-        world.advance(100);
+        host.advance(100);
         for id in 1..=3 {
             for number in 0..6 {
-                *world.ends.entry((b(id), orders(number))).or_default() += 10;
+                *host.ends.entry((broker_id(id), orders(number))).or_default() += 10;
             }
         }
-        world.report_snapshots();
+        host.report_snapshots();
     }
-    let view = world.view();
+    let view = host.view();
     assert_eq!((view.totals.partitions, view.totals.all_in_sync, view.rows.attention_total), (6, 6, 0));
     assert_eq!(view.totals.records_in_per_s, 600);
     assert_eq!((view.totals.bytes_in_per_s, view.totals.bytes_out_per_s), (Some(30_000), Some(60_000)));
     assert!(view.brokers.iter().all(|card| card.state == BrokerState::Running && card.leaders == 2));
-    assert_eq!(view.brokers[0].quorum, QuorumRole::Controller);
+    assert_eq!(view.brokers[0].quorum, QuorumRoleView::Controller);
     assert_eq!(view.health.no_controller_since_ms, None);
     let row = &view.rows.rows[0];
     assert_eq!(
         (row.name.to_string(), row.high_watermark, row.records_per_s),
         ("orders-0".into(), Some(200), Some(100))
     );
-    assert_eq!((row.leader, row.isr.len(), row.min_isr), (Some(b(1)), 3, 2));
+    assert_eq!((row.leader, row.isr.len(), row.min_isr), (Some(broker_id(1)), 3, 2));
 }
 
 #[test]
 fn a_silent_broker_is_fenced_at_the_session_end_that_the_controller_reports() {
-    let mut world = FakeHost::new(6);
-    world.kill_2();
-    let ends_at = Instant::from_millis(world.now_ms + 250);
-    let reported = BrokerSnapshot { sessions: vec![(b(2), ends_at)], ..world.snapshot_of(b(1)) };
-    world.observer.apply_snapshot(&reported);
-    let now_ms = world.now_ms;
-    let view = world.view();
+    let mut host = FakeHost::new(6);
+    host.kill_2();
+    let ends_at = Instant::from_millis(host.now_ms + 250);
+    let reported = BrokerSnapshot { sessions: vec![(broker_id(2), ends_at)], ..host.snapshot_of(broker_id(1)) };
+    host.observer.apply_snapshot(&reported);
+    let now_ms = host.now_ms;
+    let view = host.view();
     let card = &view.brokers[1];
     assert_eq!((card.fenced_at_ms, card.last_heartbeat_ms), (Some(now_ms + 250), Some(now_ms - 350)));
 }
 
 #[test]
 fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do() {
-    let mut world = FakeHost::new(6);
-    world.kill_2();
-    let view = world.view();
+    let mut host = FakeHost::new(6);
+    host.kill_2();
+    let view = host.view();
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (2, 0));
     let death = view.health.last_outage.expect("2 died");
-    assert_eq!((death.broker, death.elected, death.fence_at_ms), (b(2), 0, Some(world.now_ms + 600)));
+    assert_eq!((death.broker, death.elected, death.fence_at_ms), (broker_id(2), 0, Some(host.now_ms + 600)));
     assert!(
         view.rows.rows[..2].iter().all(|row| row.severity == PartitionSeverity::NoLeader && row.reason == "2 is down")
     );
     assert_eq!(view.brokers[1].leaders, 0);
 
-    world.fail_over();
-    let view = world.view();
+    host.fail_over();
+    let view = host.view();
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 6));
     let death = view.health.last_outage.expect("2 is still dead");
     assert_eq!((death.elected, death.took_ms, death.fence_at_ms), (2, 600, None));
@@ -342,96 +342,102 @@ fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do(
         assert!(texts.iter().any(|text| text == expected), "{expected} is not among {texts:?}");
     }
     let row = &view.rows.rows[0];
-    let dead = row.replicas.iter().find(|replica| replica.broker == b(2)).expect("it is still assigned");
-    assert_eq!((dead.role, dead.in_isr), (crate::view::ReplicaRole::Dead, false));
+    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is still assigned");
+    assert_eq!((dead.role, dead.in_isr), (crate::view::ReplicaStatus::Dead, false));
 }
 
 #[test]
 fn a_death_is_the_cause_of_the_new_leaders() {
-    let mut world = FakeHost::new(6);
-    world.kill_2();
-    world.fail_over();
-    let why = world.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
-    assert_eq!(why[0], "Why is 2 not in sync in orders-1?");
-    assert_eq!(why[1], "Broker 2 was killed (kill −9).");
-    assert!(why[2].contains("no heartbeat from broker 2 in time (0.6 s here, 9 s in Kafka)"), "{why:?}");
-    assert_eq!(why.len(), 5);
-    assert_eq!(why[4], "2 joins the ISR when it is started and has fetched what it missed.");
-    assert_eq!(world.explain(ExplainSubject::Headline)[0], "Why is broker 2 down?");
+    let mut host = FakeHost::new(6);
+    host.kill_2();
+    host.fail_over();
+    let explanation = host.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
+    assert_eq!(explanation[0], "Why is 2 not in sync in orders-1?");
+    assert_eq!(explanation[1], "Broker 2 was killed (kill −9).");
+    assert!(
+        explanation[2].contains("no heartbeat from broker 2 in time (0.6 s here, 9 s in Kafka)"),
+        "{explanation:?}"
+    );
+    assert_eq!(explanation.len(), 5);
+    assert_eq!(explanation[4], "2 joins the ISR when it is started and has fetched what it missed.");
+    assert_eq!(host.explain(ExplainSubject::Headline)[0], "Why is broker 2 down?");
 }
 
 #[test]
 fn before_the_fencing_the_next_step_is_marked_as_expected() {
-    let mut world = FakeHost::new(6);
-    world.kill_2();
-    let why = world.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
-    assert_eq!(why[0], "Why does orders-1 have no leader?");
-    assert!(why[2].contains("fences 2 (broker.session.timeout.ms: 0.6 s here, 9 s in Kafka)"), "{why:?}");
+    let mut host = FakeHost::new(6);
+    host.kill_2();
+    let explanation = host.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
+    assert_eq!(explanation[0], "Why does orders-1 have no leader?");
+    assert!(
+        explanation[2].contains("fences 2 (broker.session.timeout.ms: 0.6 s here, 9 s in Kafka)"),
+        "{explanation:?}"
+    );
 }
 
 #[test]
 fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
-    let mut world = FakeHost::new(6);
-    world.kill_2();
-    world.fail_over();
+    let mut host = FakeHost::new(6);
+    host.kill_2();
+    host.fail_over();
     for number in 0..6 {
-        world.ends.insert((b(1), orders(number)), 50);
-        world.ends.insert((b(3), orders(number)), 50);
+        host.ends.insert((broker_id(1), orders(number)), 50);
+        host.ends.insert((broker_id(3), orders(number)), 50);
     }
-    world.advance(1_000);
-    world.observer.set_broker_state(b(2), BrokerState::Starting, None);
-    assert_eq!(world.view().brokers[1].state, BrokerState::Starting);
-    world.advance(100);
-    world.down.clear();
-    world.observer.set_broker_state(b(2), BrokerState::Running, None);
-    world.fence(b(2), false);
-    world.event(b(1), None, observe::EventKind::BrokerUnfenced { broker: b(2) });
+    host.advance(1_000);
+    host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
+    assert_eq!(host.view().brokers[1].state, BrokerState::Starting);
+    host.advance(100);
+    host.down.clear();
+    host.observer.set_broker_state(broker_id(2), BrokerState::Running, None);
+    host.fence(broker_id(2), false);
+    host.event(broker_id(1), None, observe::EventKind::BrokerUnfenced { broker: broker_id(2) });
     let cut = observe::EventKind::Truncated {
         partition: orders(1),
         from: 14,
         to: 0,
         reason: TruncationReason::DivergingEpoch,
     };
-    world.event(b(2), None, cut);
-    world.report_snapshots();
-    world.advance(100);
-    world.report_snapshots();
-    let view = world.view();
+    host.event(broker_id(2), None, cut);
+    host.report_snapshots();
+    host.advance(100);
+    host.report_snapshots();
+    let view = host.view();
     let catching_up = view.health.catching_up.first().expect("2 is behind");
     assert_eq!(
         (catching_up.broker, catching_up.replicas, catching_up.records, catching_up.truncated),
-        (b(2), 6, 300, 14)
+        (broker_id(2), 6, 300, 14)
     );
     assert!(view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_some()));
     let bar = |view: &ClusterView| {
         let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view").clone();
-        row.replicas.into_iter().find(|replica| replica.broker == b(2)).expect("it is assigned")
+        row.replicas.into_iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned")
     };
-    assert_eq!((bar(&view).role, bar(&view).behind), (crate::view::ReplicaRole::CatchingUp, 50));
+    assert_eq!((bar(&view).role, bar(&view).behind), (crate::view::ReplicaStatus::CatchingUp, 50));
     for number in 0..6 {
-        world.ends.insert((b(2), orders(number)), 50);
-        world.change(orders(number), |state| state.isr.push(b(2)));
+        host.ends.insert((broker_id(2), orders(number)), 50);
+        host.change(orders(number), |state| state.isr.push(broker_id(2)));
     }
-    world.advance(100);
-    world.report_snapshots();
-    world.report_snapshots();
-    let view = world.view();
+    host.advance(100);
+    host.report_snapshots();
+    host.report_snapshots();
+    let view = host.view();
     assert!(view.health.catching_up.is_empty());
-    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, crate::view::ReplicaRole::InSync));
+    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, crate::view::ReplicaStatus::InSync));
     let died = view.timeline.events.iter().find(|event| event.text == "kill −9 broker 2").expect("it is kept");
     assert!(!died.ongoing && died.until_ms.is_some());
 }
 
 #[test]
 fn the_last_complete_copy_is_marked_and_waited_for() {
-    let mut world = FakeHost::new(3);
-    world.change(orders(1), |state| state.isr = vec![b(2)]);
-    world.report_snapshots();
-    world.kill_2();
-    world.advance(600);
-    world.fence(b(2), true);
-    world.change(orders(1), |state| {
-        (state.leader, state.isr, state.elr) = (None, Vec::new(), vec![b(2)]);
+    let mut host = FakeHost::new(3);
+    host.change(orders(1), |state| state.isr = vec![broker_id(2)]);
+    host.report_snapshots();
+    host.kill_2();
+    host.advance(600);
+    host.fence(broker_id(2), true);
+    host.change(orders(1), |state| {
+        (state.leader, state.isr, state.elr) = (None, Vec::new(), vec![broker_id(2)]);
         state.leader_epoch += 1;
     });
     let lost = observe::EventKind::LeaderElected {
@@ -440,109 +446,119 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
         leader_epoch: 1,
         reason: ElectionReason::NoneEligible,
     };
-    world.event(b(1), None, lost);
-    world.report_snapshots();
-    let view = world.view();
+    host.event(broker_id(1), None, lost);
+    host.report_snapshots();
+    let view = host.view();
     let row = &view.rows.rows[0];
     assert_eq!(
         (row.name.partition, row.severity, row.reason.as_str()),
         (1, PartitionSeverity::NoLeader, "waits for 2")
     );
-    let last = row.replicas.iter().find(|replica| replica.broker == b(2)).expect("it is assigned");
-    assert_eq!(last.role, crate::view::ReplicaRole::LastComplete);
+    let last = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
+    assert_eq!(last.role, crate::view::ReplicaStatus::LastComplete);
     let worst = &view.health.worst[0];
-    assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(b(2))));
-    assert!(world.explain(ExplainSubject::Headline).last().is_some_and(|text| !text.is_empty()));
+    assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(broker_id(2))));
+    assert!(host.explain(ExplainSubject::Headline).last().is_some_and(|text| !text.is_empty()));
 }
 
 #[test]
 fn records_that_an_old_leader_alone_has_are_to_be_cut() {
-    let mut world = FakeHost::new(3);
+    let mut host = FakeHost::new(3);
     for id in 1..=3 {
-        world.ends.insert((b(id), orders(1)), 100);
+        host.ends.insert((broker_id(id), orders(1)), 100);
     }
-    world.ends.insert((b(2), orders(1)), 114);
-    world.advance(100);
-    world.report_snapshots();
-    world.kill_2();
-    world.fail_over();
-    let leader = world.image.partition(orders(1)).and_then(|state| state.leader).expect("it has one");
+    host.ends.insert((broker_id(2), orders(1)), 114);
+    host.advance(100);
+    host.report_snapshots();
+    host.kill_2();
+    host.fail_over();
+    let leader = host.image.partition(orders(1)).and_then(|state| state.leader).expect("it has one");
     let began =
         observe::EventKind::BecameLeader { partition: orders(1), leader_epoch: 1, log_end: 100, high_watermark: 100 };
-    world.event(leader, None, began);
-    world.ends.extend([((b(1), orders(1)), 130), ((b(3), orders(1)), 130)]);
-    world.advance(100);
-    world.report_snapshots();
-    let view = world.view();
+    host.event(leader, None, began);
+    host.ends.extend([((broker_id(1), orders(1)), 130), ((broker_id(3), orders(1)), 130)]);
+    host.advance(100);
+    host.report_snapshots();
+    let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == b(2)).expect("it is assigned");
+    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!((dead.to_truncate, dead.behind, dead.log_end), (14, 30, Some(114)));
 }
 
 #[test]
 fn a_power_loss_shows_what_is_left_in_the_store() {
-    let mut world = FakeHost::new(3);
-    world.ends.insert((b(2), orders(0)), 80);
-    world.advance(100);
-    world.report_snapshots();
-    world.observer.set_broker_state(b(2), BrokerState::PowerLost, None);
-    let left = LogInfo { log: LogId(1), partition: orders(0), topic: "orders".into(), start_offset: 3, end_offset: 60 };
-    world.observer.apply_stored_logs(b(2), &[left]);
-    let view = world.view();
+    let mut host = FakeHost::new(3);
+    host.ends.insert((broker_id(2), orders(0)), 80);
+    host.advance(100);
+    host.report_snapshots();
+    host.observer.set_broker_state(broker_id(2), BrokerState::PowerLost, None);
+    let left = StoreLogSummary {
+        log: LogId(1),
+        partition: orders(0),
+        topic: "orders".into(),
+        start_offset: 3,
+        end_offset: 60,
+    };
+    host.observer.apply_stored_logs(broker_id(2), &[left]);
+    let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == b(2)).expect("it is assigned");
+    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!((dead.log_start, dead.log_end), (3, Some(60)));
     assert_eq!(view.brokers[1].cause, "power loss");
     // An earlier snapshot of it is still in flight, and does not count.
-    let late = world.snapshot_of(b(2));
-    world.observer.apply_snapshot(&late);
-    assert_eq!(world.view().brokers[1].state, BrokerState::PowerLost);
+    let late = host.snapshot_of(broker_id(2));
+    host.observer.apply_snapshot(&late);
+    assert_eq!(host.view().brokers[1].state, BrokerState::PowerLost);
 }
 
 #[test]
 fn an_unreported_replica_of_a_dead_broker_is_read_from_its_store() {
-    let mut world = FakeHost::new(3);
-    world.down.push(b(2));
-    world.report_snapshots();
-    world.observer.set_broker_state(b(2), BrokerState::Killed, None);
-    let left = LogInfo { log: LogId(1), partition: orders(0), topic: "orders".into(), start_offset: 0, end_offset: 1 };
-    world.observer.apply_stored_logs(b(2), &[left]);
-    let view = world.view();
+    let mut host = FakeHost::new(3);
+    host.down.push(broker_id(2));
+    host.report_snapshots();
+    host.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
+    let left =
+        StoreLogSummary { log: LogId(1), partition: orders(0), topic: "orders".into(), start_offset: 0, end_offset: 1 };
+    host.observer.apply_stored_logs(broker_id(2), &[left]);
+    let view = host.view();
     let row = view.rows.rows.iter().find(|row| row.name.partition == 0).expect("it is in view");
-    let dead = row.replicas.iter().find(|replica| replica.broker == b(2)).expect("it is assigned");
+    let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
     assert_eq!(dead.log_end, Some(1));
 }
 
 #[test]
 fn the_time_without_a_controller_is_shown() {
-    let mut world = FakeHost::new(3);
-    world.advance(500);
-    world.observer.set_broker_state(b(1), BrokerState::Killed, None);
-    world.down.push(b(1));
-    let since = world.now_ms;
-    world.controller = b(9);
-    world.advance(400);
-    world.report_snapshots();
-    let view = world.view();
+    let mut host = FakeHost::new(3);
+    host.advance(500);
+    host.observer.set_broker_state(broker_id(1), BrokerState::Killed, None);
+    host.down.push(broker_id(1));
+    let since = host.now_ms;
+    host.controller = broker_id(9);
+    host.advance(400);
+    host.report_snapshots();
+    let view = host.view();
     assert_eq!(view.health.no_controller_since_ms, Some(since));
-    assert_eq!(view.health.last_outage.and_then(|death| death.fence_at_ms), None, "nobody is there to fence it");
-    assert_eq!(world.explain(ExplainSubject::Headline)[1], "Broker 1 was killed (kill −9).");
-    world.controller = b(3);
-    world.advance(100);
-    world.report_snapshots();
-    let view = world.view();
-    assert_eq!((view.health.no_controller_since_ms, view.brokers[2].quorum), (None, QuorumRole::Controller));
+    assert_eq!(view.health.last_outage.and_then(|death| death.fence_at_ms), None, "there is no controller to fence it");
+    assert_eq!(host.explain(ExplainSubject::Headline)[1], "Broker 1 was killed (kill −9).");
+    host.controller = broker_id(3);
+    host.advance(100);
+    host.report_snapshots();
+    let view = host.view();
+    assert_eq!((view.health.no_controller_since_ms, view.brokers[2].quorum), (None, QuorumRoleView::Controller));
 }
 
 #[test]
 fn predicates_use_only_known_values() {
-    let mut world = FakeHost::new(3);
-    world.kill_2();
-    let observer = &world.observer;
+    let mut host = FakeHost::new(3);
+    host.kill_2();
+    let observer = &host.observer;
     assert_eq!(observer.leader(&named("orders-1")), Some(None), "its leader is dead");
-    assert_eq!(observer.leader(&named("orders-0")), Some(Some(b(1))));
+    assert_eq!(observer.leader(&named("orders-0")), Some(Some(broker_id(1))));
     assert_eq!(observer.leader(&named("nothing-0")), None);
-    assert_eq!(observer.replica_list(ReplicaList::Isr, &named("orders-0")), Some(vec![b(1), b(2), b(3)]));
+    assert_eq!(
+        observer.replica_list(ReplicaListKind::Isr, &named("orders-0")),
+        Some(vec![broker_id(1), broker_id(2), broker_id(3)])
+    );
     assert_eq!(observer.partition_metric(PartitionMetric::LeaderEpoch, &named("orders-0"), None), Some(0));
     assert_eq!(observer.partition_metric(PartitionMetric::LogEndOffset, &named("orders-1"), None), None);
     assert_eq!(
@@ -550,22 +566,22 @@ fn predicates_use_only_known_values() {
         (Some(2), Some(1))
     );
     assert_eq!(observer.cluster_metric(ClusterMetric::Lost), None, "there is no ledger");
-    assert_eq!(observer.resolve_brokers(&BrokerSelector::Killed), Ok(vec![b(2)]));
-    assert_eq!(observer.resolve_brokers(&BrokerSelector::Controller), Ok(vec![b(1)]));
-    assert_eq!(observer.resolve_brokers(&BrokerSelector::LeaderOf(named("orders-0"))), Ok(vec![b(1)]));
+    assert_eq!(observer.resolve_brokers(&BrokerSelector::Killed), Ok(vec![broker_id(2)]));
+    assert_eq!(observer.resolve_brokers(&BrokerSelector::Controller), Ok(vec![broker_id(1)]));
+    assert_eq!(observer.resolve_brokers(&BrokerSelector::LeaderOf(named("orders-0"))), Ok(vec![broker_id(1)]));
     assert!(
         observer
             .resolve_brokers(&BrokerSelector::LeaderOf(named("orders-1")))
             .is_err_and(|reason| reason.contains("no leader"))
     );
-    assert!(observer.resolve_brokers(&BrokerSelector::Ids(vec![b(7)])).is_err());
+    assert!(observer.resolve_brokers(&BrokerSelector::Ids(vec![broker_id(7)])).is_err());
 }
 
 #[test]
 fn groups_are_completed_and_their_commands_predicted() {
-    let mut world = FakeHost::new(6);
+    let mut host = FakeHost::new(6);
     let group = |name: &str, members: usize, committed: i32| {
-        let member = |number| MemberSnapshot {
+        let member = |number| GroupMemberSnapshot {
             member: format!("m-{number}").into(),
             instance: None,
             client_id: "app".into(),
@@ -590,7 +606,7 @@ fn groups_are_completed_and_their_commands_predicted() {
         GroupSnapshot {
             group: name.into(),
             partition: 0,
-            state: if members > 0 { GroupState::Stable } else { GroupState::Empty },
+            state: if members > 0 { ClassicGroupState::Stable } else { ClassicGroupState::Empty },
             state_ends_at: None,
             consumer: None,
             protocol_type: None,
@@ -602,179 +618,182 @@ fn groups_are_completed_and_their_commands_predicted() {
             rebalances: Vec::new(),
         }
     };
-    let mut snapshot = world.snapshot_of(b(2));
+    let mut snapshot = host.snapshot_of(broker_id(2));
     snapshot.groups = vec![group("billing", 2, 6), group("audit", 0, 3)];
-    world.observer.apply_snapshot(&snapshot);
-    let values = |world: &FakeHost| -> Vec<(String, String)> {
-        let completion = complete("group delete ", &world.observer);
+    host.observer.apply_snapshot(&snapshot);
+    let values = |host: &FakeHost| -> Vec<(String, String)> {
+        let completion = complete("group delete ", &host.observer);
         completion.values.into_iter().map(|value| (value.text, value.note)).collect()
     };
     let expected = [("audit", "empty"), ("billing", "stable")];
-    assert_eq!(values(&world), expected.map(|(name, note)| (name.to_owned(), note.to_owned())));
-    for (line, weight, text) in [
-        ("group delete billing", Severity::Refused, "billing has 2 members: stop them first."),
-        ("group delete audit", Severity::Severe, "This removes what audit has committed for 3 partitions."),
-        ("group delete nobody", Severity::Refused, "There is no group nobody."),
-        ("group reset audit orders --to 0", Severity::Harmless, "Shows what would change; --execute does it."),
+    assert_eq!(values(&host), expected.map(|(name, note)| (name.to_owned(), note.to_owned())));
+    for (line, severity, text) in [
+        ("group delete billing", EffectSeverity::Refused, "billing has 2 members: stop them first."),
+        ("group delete audit", EffectSeverity::Severe, "This removes what audit has committed for 3 partitions."),
+        ("group delete nobody", EffectSeverity::Refused, "There is no group nobody."),
+        ("group reset audit orders --to 0", EffectSeverity::Harmless, "Shows what would change; --execute does it."),
         (
             "group reset audit orders --to 0 --execute",
-            Severity::Severe,
+            EffectSeverity::Severe,
             "What audit has committed for 3 partitions of orders is overwritten.",
         ),
-        ("group reset audit clicks --to 0 --execute", Severity::Refused, "There is no topic clicks."),
-        ("transaction abort transfers", Severity::Refused, "There is no transactional id transfers."),
+        ("group reset audit clicks --to 0 --execute", EffectSeverity::Refused, "There is no topic clicks."),
+        ("transaction abort transfers", EffectSeverity::Refused, "There is no transactional id transfers."),
     ] {
-        assert_eq!(world.predict(line), (weight, text.to_owned()), "{line}");
+        assert_eq!(host.predict(line), (severity, text.to_owned()), "{line}");
     }
 }
 
 #[test]
 fn effects_are_predicted_before_a_command_runs() {
-    let mut world = FakeHost::new(6);
-    assert_eq!(world.predict("kill 3"), (Severity::Notice, "2 partitions get new leaders.".into()));
-    assert!(world.predict("kill 1").1.contains("the controller moves too"));
-    let (weight, text) = world.predict("kill 1 2");
-    assert_eq!(weight, Severity::Severe);
+    let mut host = FakeHost::new(6);
+    assert_eq!(host.predict("kill 3"), (EffectSeverity::Notice, "2 partitions get new leaders.".into()));
+    assert!(host.predict("kill 1").1.contains("the controller moves too"));
+    let (severity, text) = host.predict("kill 1 2");
+    assert_eq!(severity, EffectSeverity::Severe);
     assert!(text.starts_with("Leaves 1 of 3 voters: no controller until one returns."), "{text}");
-    assert_eq!(world.predict("start 1").0, Severity::Refused);
-    assert_eq!(world.predict("kill 7"), (Severity::Refused, "There is no broker 7.".into()));
-    assert_eq!(world.predict("topic create orders"), (Severity::Refused, "There is a topic orders already.".into()));
-    assert!(world.predict("topic delete orders").1.starts_with("This removes 6 partitions and "));
-    assert_eq!(world.predict("topic create x --replicas 4").0, Severity::Refused);
-    assert!(world.predict("link cut 1 2").1.starts_with("Broker 2 loses the controller: fenced after 600 ms."));
-    assert!(world.observer.predict_effect(&parse_line("pause").expect("a line")).is_none());
-    world.kill_2();
-    world.fail_over();
-    assert_eq!(world.predict("kill 2"), (Severity::Refused, "Broker 2 is dead already.".into()));
-    let (weight, text) = world.predict("kill 3");
-    assert_eq!(weight, Severity::Severe);
+    assert_eq!(host.predict("start 1").0, EffectSeverity::Refused);
+    assert_eq!(host.predict("kill 7"), (EffectSeverity::Refused, "There is no broker 7.".into()));
+    assert_eq!(
+        host.predict("topic create orders"),
+        (EffectSeverity::Refused, "There is a topic orders already.".into())
+    );
+    assert!(host.predict("topic delete orders").1.starts_with("This removes 6 partitions and "));
+    assert_eq!(host.predict("topic create x --replicas 4").0, EffectSeverity::Refused);
+    assert!(host.predict("link cut 1 2").1.starts_with("Broker 2 loses the controller: fenced after 600 ms."));
+    assert!(host.observer.predict_effect(&parse_line("pause").expect("a line")).is_none());
+    host.kill_2();
+    host.fail_over();
+    assert_eq!(host.predict("kill 2"), (EffectSeverity::Refused, "Broker 2 is dead already.".into()));
+    let (severity, text) = host.predict("kill 3");
+    assert_eq!(severity, EffectSeverity::Severe);
     assert!(text.contains("1 of 3 voters") && text.contains("orders-0 and 5 more then refuse acks=all"), "{text}");
-    assert!(world.predict("start 2").1.contains("6 partitions"));
-    assert_eq!(world.predict("heal"), (Severity::Harmless, "There is nothing to heal.".into()));
+    assert!(host.predict("start 2").1.contains("6 partitions"));
+    assert_eq!(host.predict("heal"), (EffectSeverity::Harmless, "There is nothing to heal.".into()));
 }
 
 #[test]
-fn names_are_offered_with_how_they_are() {
-    let mut world = FakeHost::new(3);
-    world.add_topic("payments", 200, 2);
-    world.report_snapshots();
-    world.kill_2();
-    let notes: Vec<String> = world.observer.brokers().into_iter().map(|value| value.note).collect();
+fn completions_show_the_state_of_each_name() {
+    let mut host = FakeHost::new(3);
+    host.add_topic("payments", 200, 2);
+    host.report_snapshots();
+    host.kill_2();
+    let notes: Vec<String> = host.observer.brokers().into_iter().map(|value| value.note).collect();
     assert_eq!(notes, ["controller, leads 2", "killed", "leads 1"]);
-    let texts = |values: Vec<kafkarium_command::CompletionValue>| {
+    let texts = |values: Vec<kafkarium_command::CompletionCandidate>| {
         values.into_iter().map(|value| value.text).collect::<Vec<_>>()
     };
-    assert_eq!(texts(kafkarium_command::CompletionSource::topics(&world.observer, "pa")), ["payments"]);
-    assert_eq!(texts(world.observer.partitions("payments-")), ["payments-0", "payments-1"]);
-    assert!(texts(world.observer.settings("min.insync")).contains(&"min.insync.replicas".to_owned()));
-    let found = world.observer.topic_summaries("ent", 10);
+    assert_eq!(texts(kafkarium_command::CompletionSource::topics(&host.observer, "pa")), ["payments"]);
+    assert_eq!(texts(host.observer.partitions("payments-")), ["payments-0", "payments-1"]);
+    assert!(texts(host.observer.settings("min.insync")).contains(&"min.insync.replicas".to_owned()));
+    let found = host.observer.topic_summaries("ent", 10);
     assert_eq!((found.len(), found[0].partitions, found[0].replicas), (1, 2, 3));
 }
 
 #[test]
 fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
-    let mut world = FakeHost::new(3);
-    world.ends.insert((b(1), orders(0)), 5);
+    let mut host = FakeHost::new(3);
+    host.ends.insert((broker_id(1), orders(0)), 5);
     let counts = LedgerView { acked: 9, readable: 7, lost: 2, ..LedgerView::default() };
     let partition = TopicPartition::new("orders", 0);
-    let loss = RecordLoss { count: 2, partition, first_offset: 3, last_offset: 4, acks: Acks::Leader };
-    world.observer.set_ledger(Some(LedgerReport { counts, lost: Some(loss) }));
-    let view = world.view();
+    let loss = AckedRecordLoss { count: 2, partition, first_offset: 3, last_offset: 4, acks: Acks::Leader };
+    host.observer.set_ledger(Some(LedgerReport { counts, lost: Some(loss) }));
+    let view = host.view();
     let lost = view.health.lost.expect("two are lost");
     assert_eq!((lost.count, lost.rule.as_str(), lost.last_offset), (2, "acks=1 and the leader died", 4));
-    assert!(view.timeline.events.iter().any(|event| event.kind == EventKind::RecordsLost));
-    assert_eq!(world.observer.cluster_metric(ClusterMetric::Lost), Some(2));
-    world.observer.record_event_gap();
-    world.advance(1_000);
-    world.observer.record_event_gap();
-    assert_eq!(world.view().ledger.and_then(|ledger| ledger.unknown_since_ms), Some(world.now_ms - 1_000));
-    assert_eq!(world.observer.cluster_metric(ClusterMetric::Lost), None);
+    assert!(view.timeline.events.iter().any(|event| event.kind == TimelineEventKind::RecordsLost));
+    assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), Some(2));
+    host.observer.record_event_gap();
+    host.advance(1_000);
+    host.observer.record_event_gap();
+    assert_eq!(host.view().ledger.and_then(|ledger| ledger.unknown_since_ms), Some(host.now_ms - 1_000));
+    assert_eq!(host.observer.cluster_metric(ClusterMetric::Lost), None);
 }
 
 #[test]
 fn rows_can_be_filtered_sorted_and_selected() {
-    let mut world = FakeHost::new(6);
-    world.add_topic("Payments", 200, 4);
-    world.ends.insert((b(1), orders(3)), 30);
-    world.change(orders(5), |state| state.isr.retain(|broker| *broker != b(1)));
-    world.advance(100);
-    world.report_snapshots();
+    let mut host = FakeHost::new(6);
+    host.add_topic("Payments", 200, 4);
+    host.ends.insert((broker_id(1), orders(3)), 30);
+    host.change(orders(5), |state| state.isr.retain(|broker| *broker != broker_id(1)));
+    host.advance(100);
+    host.report_snapshots();
     let names = |view: &ClusterView| view.rows.rows.iter().map(|row| row.name.to_string()).collect::<Vec<_>>();
     let request = ViewRequest { filter: "PAY".into(), ..ViewRequest::default() };
-    let view = world.observer.view(&request);
+    let view = host.observer.view(&request);
     assert_eq!((view.rows.total, view.totals.partitions, names(&view)[0].as_str()), (4, 10, "Payments-0"));
     let request = ViewRequest { filter: "!pay".into(), first_row: 4, row_count: 1, ..ViewRequest::default() };
-    let view = world.observer.view(&request);
+    let view = host.observer.view(&request);
     assert_eq!((view.rows.total, names(&view)), (6, vec!["orders-3".to_owned()]), "orders-5 comes first");
     let selected = Some(PartitionName::new("orders", 3));
-    let request = ViewRequest { sort: RowSort::RecordsBehind, row_count: 2, selected, ..ViewRequest::default() };
-    let view = world.observer.view(&request);
+    let request = ViewRequest { sort: PartitionSort::RecordsBehind, row_count: 2, selected, ..ViewRequest::default() };
+    let view = host.observer.view(&request);
     assert_eq!((names(&view), view.rows.selected_index), (vec!["orders-5".to_owned(), "orders-3".to_owned()], Some(1)));
-    let topic = world.image.topic_ids.remove("orders").expect("it is there");
-    world.image.topics.remove(&topic);
-    world.image.end_offset += 1;
-    world.report_snapshots();
-    assert_eq!(world.view().rows.total, 4);
+    let topic = host.image.topic_ids.remove("orders").expect("it is there");
+    host.image.topics.remove(&topic);
+    host.image.end_offset += 1;
+    host.report_snapshots();
+    assert_eq!(host.view().rows.total, 4);
 }
 
 #[test]
 fn a_change_is_of_state_or_progress_or_nothing() {
-    let mut world = FakeHost::new(3);
-    world.view();
-    assert_eq!(world.observer.change_since_view(), ViewChange::Nothing);
-    world.advance(100);
-    world.report_snapshots();
-    assert_eq!(world.observer.change_since_view(), ViewChange::Progress);
-    world.kill_2();
-    assert_eq!(world.observer.change_since_view(), ViewChange::State);
+    let mut host = FakeHost::new(3);
+    host.view();
+    assert_eq!(host.observer.change_since_last_view(), ViewChange::Nothing);
+    host.advance(100);
+    host.report_snapshots();
+    assert_eq!(host.observer.change_since_last_view(), ViewChange::Progress);
+    host.kill_2();
+    assert_eq!(host.observer.change_since_last_view(), ViewChange::State);
 }
 
 /// With 10,000 partitions a view touches only the rows in its window, also during a failover.
 #[test]
-fn a_view_costs_what_is_in_it_whatever_exists() {
-    let mut world = FakeHost::new(10_000);
+fn a_view_touches_only_the_rows_in_its_window() {
+    let mut host = FakeHost::new(10_000);
     let request = ViewRequest { first_row: 4_000, row_count: 40, ..ViewRequest::default() };
-    world.observer.view(&request);
-    world.kill_2();
-    world.fail_over();
-    let before = world.observer.partitions.rows_touched;
+    host.observer.view(&request);
+    host.kill_2();
+    host.fail_over();
+    let before = host.observer.partitions.rows_touched;
     for first_row in [0, 17, 9_980, 20_000] {
-        let view = world.observer.view(&ViewRequest { first_row, ..request.clone() });
+        let view = host.observer.view(&ViewRequest { first_row, ..request.clone() });
         assert_eq!((view.rows.total, view.rows.attention_total), (10_000, 10_000));
         assert!(view.rows.rows.len() <= 40 && view.timeline.events.len() < 20);
     }
-    assert!(world.observer.partitions.rows_touched - before <= 4 * 40);
-    assert_eq!(world.view().health.last_outage.map(|death| death.elected), Some(3_333));
-    let scope = world.observer.next_scope(b(1)).partitions.expect("not everything at once");
+    assert!(host.observer.partitions.rows_touched - before <= 4 * 40);
+    assert_eq!(host.view().health.last_outage.map(|death| death.elected), Some(3_333));
+    let scope = host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
     assert!(scope.len() <= ROUND_ROBIN_PARTITIONS + ATTENTION_MAX + 64 && scope.len() >= ROUND_ROBIN_PARTITIONS);
-    let after = world.observer.next_scope(b(1)).partitions.expect("not everything at once");
+    let after = host.observer.next_snapshot_scope(broker_id(1)).partitions.expect("not everything at once");
     assert_ne!(scope, after, "the others get their turn");
 }
 
 /// A controller that does not know yet that it was replaced continues to elect leaders. They are never committed, and their epochs may be used again.
 #[test]
 fn elections_that_are_never_committed_are_forgotten() {
-    let mut world = FakeHost::new(3);
-    let committed = world.view().rows.rows;
+    let mut host = FakeHost::new(3);
+    let committed = host.view().rows.rows;
     let reason = ElectionReason::InSync;
     for number in 0..3 {
         let reported =
             observe::EventKind::LeaderElected { partition: orders(number), leader: None, leader_epoch: 7, reason };
-        world.event(b(2), None, reported);
+        host.event(broker_id(2), None, reported);
     }
-    world.report_snapshots();
-    assert_eq!(world.view().totals.no_leader, 3, "what is told is shown at once");
-    world.advance(AHEAD_MAX_MS);
-    world.report_snapshots();
-    let view = world.view();
+    host.report_snapshots();
+    assert_eq!(host.view().totals.no_leader, 3, "a reported election is shown at once");
+    host.advance(UNCOMMITTED_MAX_MS);
+    host.report_snapshots();
+    let view = host.view();
     assert_eq!((view.totals.no_leader, view.totals.all_in_sync), (0, 3));
     let leaders = |rows: &[crate::view::PartitionRow]| {
         rows.iter().map(|row| (row.name.clone(), row.leader, row.leader_epoch)).collect::<Vec<_>>()
     };
     assert_eq!(leaders(&view.rows.rows), leaders(&committed));
     // The next committed election has a lower epoch than the reported one, and counts.
-    world.change(orders(0), |state| (state.leader, state.leader_epoch) = (Some(b(2)), 1));
-    world.report_snapshots();
-    let row = world.view().rows.rows.into_iter().find(|row| row.name == PartitionName::new("orders", 0));
-    assert_eq!(row.map(|row| (row.leader, row.leader_epoch)), Some((Some(b(2)), 1)));
+    host.change(orders(0), |state| (state.leader, state.leader_epoch) = (Some(broker_id(2)), 1));
+    host.report_snapshots();
+    let row = host.view().rows.rows.into_iter().find(|row| row.name == PartitionName::new("orders", 0));
+    assert_eq!(row.map(|row| (row.leader, row.leader_epoch)), Some((Some(broker_id(2)), 1)));
 }

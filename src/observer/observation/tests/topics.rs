@@ -4,23 +4,23 @@ use super::*;
 
 #[test]
 fn a_topic_adds_up_its_partitions_as_they_change() {
-    let mut world = FakeHost::new(10_000);
+    let mut host = FakeHost::new(10_000);
     let request =
-        ViewRequest { topics: Some(TopicsRequest { row_count: 40, ..Default::default() }), ..Default::default() };
-    let topics = |world: &mut FakeHost| {
-        let before = world.observer.partitions.topics().rows_touched;
-        let view = world.observer.view(&request).topics.expect("it was asked for");
-        assert!(world.observer.partitions.topics().rows_touched - before <= 2, "one topic, and its detail");
+        ViewRequest { topics: Some(TopicsViewRequest { row_count: 40, ..Default::default() }), ..Default::default() };
+    let topics = |host: &mut FakeHost| {
+        let before = host.observer.partitions.topics().rows_touched;
+        let view = host.observer.view(&request).topics.expect("it was requested");
+        assert!(host.observer.partitions.topics().rows_touched - before <= 2, "one topic, and its detail");
         let row = view.rows[0].clone();
         assert_eq!((view.total, row.partitions, view.own.partitions, row.replicas), (1, 10_000, 10_000, 3));
         row
     };
-    let row = topics(&mut world);
+    let row = topics(&mut host);
     assert_eq!((row.severity, row.under_replicated), (PartitionSeverity::Healthy, 0));
-    world.kill_2();
-    assert_eq!(topics(&mut world).severity, PartitionSeverity::NoLeader);
-    world.fail_over();
-    let row = topics(&mut world);
+    host.kill_2();
+    assert_eq!(topics(&mut host).severity, PartitionSeverity::NoLeader);
+    host.fail_over();
+    let row = topics(&mut host);
     assert_eq!((row.severity, row.no_leader, row.under_replicated), (PartitionSeverity::MissingCopy, 0, 10_000));
 }
 
@@ -35,7 +35,7 @@ fn topics_are_listed_by_size_as_they_grow() {
         ..PartitionContribution::default()
     };
     let listed = |topics: &mut crate::observation::topics::ObservedTopics, sort| -> Vec<String> {
-        let request = TopicsRequest { row_count: 9, sort, ..TopicsRequest::default() };
+        let request = TopicsViewRequest { row_count: 9, sort, ..TopicsViewRequest::default() };
         topics.view(&request, &image, &cluster).rows.iter().map(|row| row.name.to_string()).collect()
     };
     for (name, bytes) in [("a", 10), ("b", 30), ("c", 20)] {

@@ -12,28 +12,29 @@ use prost_reflect::prost_types::{
 
 /// The features of a field, inherited from the file on.
 #[derive(Debug, Clone, Copy)]
-struct Features {
-    presence: Presence,
+struct EditionFeatures {
+    presence: FieldPresence,
     is_packed: bool,
     is_delimited: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Presence {
+enum FieldPresence {
     Explicit,
     Implicit,
     Required,
 }
 
 /// The defaults of the editions 2023 and 2024.
-const DEFAULT_FEATURES: Features = Features { presence: Presence::Explicit, is_packed: true, is_delimited: false };
+const DEFAULT_FEATURES: EditionFeatures =
+    EditionFeatures { presence: FieldPresence::Explicit, is_packed: true, is_delimited: false };
 
-impl Features {
+impl EditionFeatures {
     /// Removes the features from some options, and applies them.
     ///
     /// # Errors
     /// If a feature has an invalid value.
-    fn apply_options(mut self, options: Option<&mut Vec<UninterpretedOption>>) -> Result<Features, String> {
+    fn apply_options(mut self, options: Option<&mut Vec<UninterpretedOption>>) -> Result<EditionFeatures, String> {
         let Some(options) = options else { return Ok(self) };
         let is_feature = |option: &UninterpretedOption| {
             option.name.first().is_some_and(|part| part.name_part == "features" && !part.is_extension)
@@ -60,9 +61,9 @@ impl Features {
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         match (name, value) {
-            ("field_presence", "EXPLICIT") => self.presence = Presence::Explicit,
-            ("field_presence", "IMPLICIT") => self.presence = Presence::Implicit,
-            ("field_presence", "LEGACY_REQUIRED") => self.presence = Presence::Required,
+            ("field_presence", "EXPLICIT") => self.presence = FieldPresence::Explicit,
+            ("field_presence", "IMPLICIT") => self.presence = FieldPresence::Implicit,
+            ("field_presence", "LEGACY_REQUIRED") => self.presence = FieldPresence::Required,
             ("repeated_field_encoding", "PACKED" | "EXPANDED") => self.is_packed = value == "PACKED",
             ("message_encoding", "DELIMITED" | "LENGTH_PREFIXED") => self.is_delimited = value == "DELIMITED",
             ("field_presence" | "repeated_field_encoding" | "message_encoding", _) => {
@@ -82,14 +83,14 @@ pub(super) fn lower_edition(file: FileDescriptorProto) -> Result<FileDescriptorP
     let lower = |mut file: FileDescriptorProto, is_proto3| {
         let options = file.options.as_mut().map(|options| &mut options.uninterpreted_option);
         let features = DEFAULT_FEATURES.apply_options(options)?;
-        let mut lowering = EditionLowering { is_proto3, has_implicit: false, enums: Vec::new() };
-        file.enum_type.iter().for_each(|one| lowering.enums.push(one.name().to_owned()));
-        file.message_type.iter().for_each(|one| lowering.collect_enums(one));
+        let mut converter = EditionConverter { is_proto3, has_implicit: false, enums: Vec::new() };
+        file.enum_type.iter().for_each(|one| converter.enums.push(one.name().to_owned()));
+        file.message_type.iter().for_each(|one| converter.collect_enums(one));
         file.enum_type.iter_mut().try_for_each(|one| lower_enum(one, features))?;
-        file.message_type.iter_mut().try_for_each(|one| lowering.lower_message(one, features))?;
-        file.extension.iter_mut().try_for_each(|one| lowering.lower_field(one, features))?;
+        file.message_type.iter_mut().try_for_each(|one| converter.lower_message(one, features))?;
+        file.extension.iter_mut().try_for_each(|one| converter.lower_field(one, features))?;
         file.syntax = is_proto3.then(|| "proto3".to_owned());
-        Ok::<_, String>((file, lowering.has_implicit))
+        Ok::<_, String>((file, converter.has_implicit))
     };
     let (as_proto2, has_implicit) = lower(file.clone(), false)?;
     if has_implicit && enums_start_at_zero(&file.enum_type, &file.message_type) {
@@ -105,26 +106,26 @@ fn enums_start_at_zero(enums: &[EnumDescriptorProto], messages: &[DescriptorProt
         && messages.iter().all(|one| enums_start_at_zero(&one.enum_type, &one.nested_type))
 }
 
-fn lower_enum(one: &mut EnumDescriptorProto, features: Features) -> Result<(), String> {
+fn lower_enum(one: &mut EnumDescriptorProto, features: EditionFeatures) -> Result<(), String> {
     let features = features.apply_options(one.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
     let mut values = one.value.iter_mut().filter_map(|value| value.options.as_mut());
     values.try_for_each(|options| features.apply_options(Some(&mut options.uninterpreted_option)).map(drop))
 }
 
-struct EditionLowering {
+struct EditionConverter {
     is_proto3: bool,
     has_implicit: bool,
     /// The short names of the file's enums, which are never delimited.
     enums: Vec<String>,
 }
 
-impl EditionLowering {
+impl EditionConverter {
     fn collect_enums(&mut self, message: &DescriptorProto) {
         self.enums.extend(message.enum_type.iter().map(|one| one.name().to_owned()));
         message.nested_type.iter().for_each(|one| self.collect_enums(one));
     }
 
-    fn lower_message(&mut self, message: &mut DescriptorProto, features: Features) -> Result<(), String> {
+    fn lower_message(&mut self, message: &mut DescriptorProto, features: EditionFeatures) -> Result<(), String> {
         let features =
             features.apply_options(message.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         message.enum_type.iter_mut().try_for_each(|one| lower_enum(one, features))?;
@@ -142,7 +143,7 @@ impl EditionLowering {
         Ok(())
     }
 
-    fn lower_field(&mut self, field: &mut FieldDescriptorProto, features: Features) -> Result<(), String> {
+    fn lower_field(&mut self, field: &mut FieldDescriptorProto, features: EditionFeatures) -> Result<(), String> {
         let features =
             features.apply_options(field.options.as_mut().map(|options| &mut options.uninterpreted_option))?;
         let short = field.type_name().rsplit('.').next().unwrap_or_default();
@@ -160,13 +161,13 @@ impl EditionLowering {
             }
             return Ok(());
         }
-        if features.presence == Presence::Required && field.oneof_index.is_none() && field.extendee.is_none() {
+        if features.presence == FieldPresence::Required && field.oneof_index.is_none() && field.extendee.is_none() {
             field.label = Some(Label::Required.into());
         }
-        let is_implicit = features.presence == Presence::Implicit && !is_message && field.oneof_index.is_none();
+        let is_implicit = features.presence == FieldPresence::Implicit && !is_message && field.oneof_index.is_none();
         self.has_implicit |= is_implicit;
         let is_explicit =
-            features.presence == Presence::Explicit && field.oneof_index.is_none() && field.extendee.is_none();
+            features.presence == FieldPresence::Explicit && field.oneof_index.is_none() && field.extendee.is_none();
         field.proto3_optional = (self.is_proto3 && is_explicit).then_some(true);
         Ok(())
     }

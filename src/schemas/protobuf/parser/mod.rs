@@ -21,7 +21,7 @@ use prost_reflect::prost_types::{
     MessageOptions, MethodDescriptorProto, OneofDescriptorProto, ServiceDescriptorProto,
 };
 use std::fmt;
-use tokens::{Token, syntax_error, tokenize};
+use tokens::{ProtoToken, syntax_error, tokenize};
 
 /// The most levels of nested messages.
 const DEPTH_MAX: usize = 32;
@@ -49,7 +49,7 @@ const SCALARS: [(&str, Type); 15] = [
 
 /// The rules of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Syntax {
+enum ProtoSyntax {
     Proto2,
     Proto3,
     Edition,
@@ -60,10 +60,10 @@ enum Syntax {
 /// # Errors
 /// What is wrong, with line and column.
 pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, String> {
-    let mut parser = ProtoParser { source, tokens: tokenize(source)?, next: 0, syntax: Syntax::Proto2, depth: 0 };
+    let mut parser = ProtoParser { source, tokens: tokenize(source)?, next: 0, syntax: ProtoSyntax::Proto2, depth: 0 };
     let mut file = parser.parse_file()?;
     file.name = Some(name.to_owned());
-    if parser.syntax == Syntax::Edition { editions::lower_edition(file) } else { Ok(file) }
+    if parser.syntax == ProtoSyntax::Edition { editions::lower_edition(file) } else { Ok(file) }
 }
 
 /// The tokens of a file, without comments and white space: equal for files that differ only in these.
@@ -97,21 +97,21 @@ fn add_synthetic_oneofs(message: &mut DescriptorProto) {
 
 struct ProtoParser<'a> {
     source: &'a str,
-    tokens: Vec<(Token<'a>, usize)>,
+    tokens: Vec<(ProtoToken<'a>, usize)>,
     next: usize,
-    syntax: Syntax,
+    syntax: ProtoSyntax,
     depth: usize,
 }
 
 type ParseResult<T> = Result<T, String>;
 
 impl<'a> ProtoParser<'a> {
-    fn peek(&self) -> &Token<'a> {
+    fn peek(&self) -> &ProtoToken<'a> {
         &self.tokens[self.next].0
     }
 
     /// The token after the next one.
-    fn peek_second(&self) -> &Token<'a> {
+    fn peek_second(&self) -> &ProtoToken<'a> {
         &self.tokens[(self.next + 1).min(self.tokens.len() - 1)].0
     }
 
@@ -120,16 +120,16 @@ impl<'a> ProtoParser<'a> {
         Err(syntax_error(self.source, self.tokens[self.next].1, reason))
     }
 
-    fn expected<T>(&self, what: &str) -> ParseResult<T> {
+    fn expected_error<T>(&self, what: &str) -> ParseResult<T> {
         self.error(format!("{what} is expected, not {}", self.peek()))
     }
 
     fn at_symbol(&self, symbol: char) -> bool {
-        *self.peek() == Token::Symbol(symbol)
+        *self.peek() == ProtoToken::Symbol(symbol)
     }
 
     fn at_keyword(&self, name: &str) -> bool {
-        *self.peek() == Token::Ident(name)
+        *self.peek() == ProtoToken::Ident(name)
     }
 
     fn eat(&mut self, symbol: char) -> bool {
@@ -145,17 +145,17 @@ impl<'a> ProtoParser<'a> {
     }
 
     fn expect(&mut self, symbol: char) -> ParseResult<()> {
-        if self.eat(symbol) { Ok(()) } else { self.expected(&format!("`{symbol}`")) }
+        if self.eat(symbol) { Ok(()) } else { self.expected_error(&format!("`{symbol}`")) }
     }
 
     fn parse_ident(&mut self) -> ParseResult<String> {
-        let Token::Ident(name) = *self.peek() else { return self.expected("a name") };
+        let ProtoToken::Ident(name) = *self.peek() else { return self.expected_error("a name") };
         self.next += 1;
         Ok(name.to_owned())
     }
 
     /// A name with dots, also at the beginning.
-    fn parse_path(&mut self) -> ParseResult<String> {
+    fn parse_dotted_name(&mut self) -> ParseResult<String> {
         let mut path = if self.eat('.') { ".".to_owned() } else { String::new() };
         path += &self.parse_ident()?;
         while self.eat('.') {
@@ -166,9 +166,9 @@ impl<'a> ProtoParser<'a> {
 
     /// A string; consecutive strings are joined.
     fn parse_bytes(&mut self) -> ParseResult<Vec<u8>> {
-        let Token::Text(_) = self.peek() else { return self.expected("a string") };
+        let ProtoToken::Text(_) = self.peek() else { return self.expected_error("a string") };
         let mut joined = Vec::new();
-        while let Token::Text(text) = self.peek() {
+        while let ProtoToken::Text(text) = self.peek() {
             joined.extend_from_slice(text);
             self.next += 1;
         }
@@ -184,19 +184,19 @@ impl<'a> ProtoParser<'a> {
     }
 
     /// An integer with its sign.
-    fn parse_int(&mut self, least: i32, most: i32) -> ParseResult<i32> {
+    fn parse_int(&mut self, min: i32, max: i32) -> ParseResult<i32> {
         let at = self.next;
         let is_negative = self.eat('-');
-        let Token::Integer(number) = *self.peek() else { return self.expected("a whole number") };
+        let ProtoToken::Integer(number) = *self.peek() else { return self.expected_error("a whole number") };
         let number = i128::from(number) * if is_negative { -1 } else { 1 };
-        match i32::try_from(number).ok().filter(|number| (least..=most).contains(number)) {
+        match i32::try_from(number).ok().filter(|number| (min..=max).contains(number)) {
             Some(number) => {
                 self.next += 1;
                 Ok(number)
             }
             None => {
                 self.next = at;
-                self.error(format!("{number} is not between {least} and {most}"))
+                self.error(format!("{number} is not between {min} and {max}"))
             }
         }
     }
@@ -204,8 +204,8 @@ impl<'a> ProtoParser<'a> {
     fn parse_file(&mut self) -> ParseResult<FileDescriptorProto> {
         let mut file = FileDescriptorProto::default();
         self.parse_syntax(&mut file)?;
-        while *self.peek() != Token::End {
-            let Token::Ident(keyword) = *self.peek() else {
+        while *self.peek() != ProtoToken::End {
+            let ProtoToken::Ident(keyword) = *self.peek() else {
                 self.expect(';')?;
                 continue;
             };
@@ -216,7 +216,7 @@ impl<'a> ProtoParser<'a> {
                         return self.error("a file has one package");
                     }
                     self.next += 1;
-                    file.package = Some(self.parse_path()?);
+                    file.package = Some(self.parse_dotted_name()?);
                     self.expect(';')?;
                 }
                 "option" => {
@@ -226,10 +226,10 @@ impl<'a> ProtoParser<'a> {
                 "service" => file.service.push(self.parse_service()?),
                 "extend" => self.parse_extend(&mut file.extension, &mut file.message_type)?,
                 // Since edition 2024 types have a visibility.
-                "export" | "local" if self.syntax == Syntax::Edition => self.next += 1,
+                "export" | "local" if self.syntax == ProtoSyntax::Edition => self.next += 1,
                 "message" => file.message_type.push(self.parse_message()?),
                 "enum" => file.enum_type.push(self.parse_enum()?),
-                _ => return self.expected("a declaration"),
+                _ => return self.expected_error("a declaration"),
             }
         }
         Ok(file)
@@ -245,16 +245,16 @@ impl<'a> ProtoParser<'a> {
         let at = self.next;
         let version = self.parse_string()?;
         self.syntax = match (is_edition, version.as_str()) {
-            (false, "proto2") => Syntax::Proto2,
-            (false, "proto3") => Syntax::Proto3,
-            (true, "2023" | "2024") => Syntax::Edition,
+            (false, "proto2") => ProtoSyntax::Proto2,
+            (false, "proto3") => ProtoSyntax::Proto3,
+            (true, "2023" | "2024") => ProtoSyntax::Edition,
             _ => {
                 self.next = at;
                 return self
                     .error(format!("{version} is unknown: proto2, proto3 and the editions 2023 and 2024 are known"));
             }
         };
-        file.syntax = Some(version).filter(|_| self.syntax == Syntax::Proto3);
+        file.syntax = Some(version).filter(|_| self.syntax == ProtoSyntax::Proto3);
         self.expect(';')
     }
 
@@ -265,7 +265,7 @@ impl<'a> ProtoParser<'a> {
             file.public_dependency.push(index);
         } else if self.eat_keyword("weak") {
             file.weak_dependency.push(index);
-        } else if self.syntax == Syntax::Edition {
+        } else if self.syntax == ProtoSyntax::Edition {
             // An import only for options, since edition 2024.
             self.eat_keyword("option");
         }
@@ -302,16 +302,17 @@ impl<'a> ProtoParser<'a> {
 
     fn parse_member(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         let keyword = match *self.peek() {
-            Token::Ident(keyword) => keyword,
-            Token::Symbol(';') => return self.expect(';'),
-            Token::End => return self.expected("`}`"),
+            ProtoToken::Ident(keyword) => keyword,
+            ProtoToken::Symbol(';') => return self.expect(';'),
+            ProtoToken::End => return self.expected_error("`}`"),
             _ => "",
         };
         match keyword {
             "message" => message.nested_type.push(self.parse_message()?),
             "enum" => message.enum_type.push(self.parse_enum()?),
             "export" | "local"
-                if self.syntax == Syntax::Edition && matches!(self.peek_second(), Token::Ident("message" | "enum")) =>
+                if self.syntax == ProtoSyntax::Edition
+                    && matches!(self.peek_second(), ProtoToken::Ident("message" | "enum")) =>
             {
                 self.next += 1;
             }
@@ -371,7 +372,7 @@ impl<'a> ProtoParser<'a> {
         types: &mut Vec<DescriptorProto>,
     ) -> ParseResult<()> {
         self.next += 1;
-        let extendee = self.parse_path()?;
+        let extendee = self.parse_dotted_name()?;
         self.expect('{')?;
         while !self.eat('}') {
             if !self.eat(';') {
@@ -384,7 +385,7 @@ impl<'a> ProtoParser<'a> {
 
     fn parse_extensions(&mut self, message: &mut DescriptorProto) -> ParseResult<()> {
         self.next += 1;
-        if self.syntax == Syntax::Proto3 {
+        if self.syntax == ProtoSyntax::Proto3 {
             self.next -= 1;
             return self.error("proto3 has no extensions but options");
         }
@@ -401,14 +402,14 @@ impl<'a> ProtoParser<'a> {
     }
 
     /// Ranges as their first and last numbers.
-    fn parse_ranges(&mut self, least: i32, most: i32) -> ParseResult<Vec<(i32, i32)>> {
+    fn parse_ranges(&mut self, min: i32, max: i32) -> ParseResult<Vec<(i32, i32)>> {
         let mut ranges = Vec::new();
         loop {
-            let first = self.parse_int(least, most)?;
+            let first = self.parse_int(min, max)?;
             let last = match self.eat_keyword("to") {
                 false => first,
-                true if self.eat_keyword("max") => most,
-                true => self.parse_int(first, most)?,
+                true if self.eat_keyword("max") => max,
+                true => self.parse_int(first, max)?,
             };
             ranges.push((first, last));
             if !self.eat(',') {
@@ -419,12 +420,12 @@ impl<'a> ProtoParser<'a> {
 
     /// Reserved names: in quotes, and since the editions without. `None`: these are numbers.
     fn parse_reserved_names(&mut self) -> ParseResult<Option<Vec<String>>> {
-        if !matches!(self.peek(), Token::Ident(_) | Token::Text(_)) {
+        if !matches!(self.peek(), ProtoToken::Ident(_) | ProtoToken::Text(_)) {
             return Ok(None);
         }
         let mut names = Vec::new();
         loop {
-            names.push(if self.syntax == Syntax::Edition { self.parse_ident()? } else { self.parse_string()? });
+            names.push(if self.syntax == ProtoSyntax::Edition { self.parse_ident()? } else { self.parse_string()? });
             if !self.eat(',') {
                 return Ok(Some(names));
             }
@@ -437,24 +438,24 @@ impl<'a> ProtoParser<'a> {
             [("optional", Label::Optional), ("required", Label::Required), ("repeated", Label::Repeated)];
         let found = LABELS.into_iter().find(|(name, _)| self.at_keyword(name));
         // A type can have this name.
-        let found = found.filter(|_| matches!(self.peek_second(), Token::Ident(_) | Token::Symbol('.')));
+        let found = found.filter(|_| matches!(self.peek_second(), ProtoToken::Ident(_) | ProtoToken::Symbol('.')));
         let Some((name, label)) = found else {
-            let is_map = self.at_keyword("map") && *self.peek_second() == Token::Symbol('<');
-            if self.syntax == Syntax::Proto2 && outside_oneof && !is_map {
-                return self.expected("`optional`, `required` or `repeated`");
+            let is_map = self.at_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<');
+            if self.syntax == ProtoSyntax::Proto2 && outside_oneof && !is_map {
+                return self.expected_error("`optional`, `required` or `repeated`");
             }
             return Ok((Label::Optional, false));
         };
         match (self.syntax, label) {
             _ if !outside_oneof => return self.error(format!("a choice has no {name} fields")),
-            (Syntax::Proto3, Label::Required) => return self.error("proto3 has no required fields"),
-            (Syntax::Edition, Label::Optional | Label::Required) => {
+            (ProtoSyntax::Proto3, Label::Required) => return self.error("proto3 has no required fields"),
+            (ProtoSyntax::Edition, Label::Optional | Label::Required) => {
                 return self.error(format!("editions have no label {name}, but features.field_presence"));
             }
             _ => {}
         }
         self.next += 1;
-        Ok((label, label == Label::Optional && self.syntax == Syntax::Proto3))
+        Ok((label, label == Label::Optional && self.syntax == ProtoSyntax::Proto3))
     }
 
     /// Parses a field of a message. Maps and groups also declare a type.
@@ -464,12 +465,12 @@ impl<'a> ProtoParser<'a> {
         outside_oneof: bool,
     ) -> ParseResult<FieldDescriptorProto> {
         let (label, is_optional) = self.parse_label(outside_oneof)?;
-        if self.at_keyword("map") && *self.peek_second() == Token::Symbol('<') {
+        if self.at_keyword("map") && *self.peek_second() == ProtoToken::Symbol('<') {
             return self.parse_map(types);
         }
-        let is_group = self.at_keyword("group") && matches!(self.peek_second(), Token::Ident(_));
+        let is_group = self.at_keyword("group") && matches!(self.peek_second(), ProtoToken::Ident(_));
         let (kind, type_name) = if is_group {
-            if self.syntax != Syntax::Proto2 {
+            if self.syntax != ProtoSyntax::Proto2 {
                 return self.error("only proto2 has groups");
             }
             self.next += 1;
@@ -502,11 +503,11 @@ impl<'a> ProtoParser<'a> {
     /// A type: a scalar one, or the name of another.
     fn parse_type(&mut self) -> ParseResult<(Option<Type>, Option<String>)> {
         let scalar = SCALARS.into_iter().find(|(name, _)| self.at_keyword(name));
-        if let Some((_, kind)) = scalar.filter(|_| *self.peek_second() != Token::Symbol('.')) {
+        if let Some((_, kind)) = scalar.filter(|_| *self.peek_second() != ProtoToken::Symbol('.')) {
             self.next += 1;
             return Ok((Some(kind), None));
         }
-        Ok((None, Some(self.parse_path()?)))
+        Ok((None, Some(self.parse_dotted_name()?)))
     }
 
     fn parse_map(&mut self, types: &mut Vec<DescriptorProto>) -> ParseResult<FieldDescriptorProto> {
@@ -556,7 +557,7 @@ impl<'a> ProtoParser<'a> {
             if self.eat(';') {
                 continue;
             }
-            let is_value = *self.peek_second() == Token::Symbol('=');
+            let is_value = *self.peek_second() == ProtoToken::Symbol('=');
             if self.at_keyword("option") && !is_value {
                 let option = self.parse_option_statement()?;
                 found.options.get_or_insert_default().uninterpreted_option.push(option);
@@ -610,15 +611,15 @@ impl<'a> ProtoParser<'a> {
         let message = |parser: &mut ProtoParser<'a>| {
             parser.expect('(')?;
             // A message can have this name, too.
-            let is_stream = parser.at_keyword("stream") && !matches!(parser.peek_second(), Token::Symbol(')'));
+            let is_stream = parser.at_keyword("stream") && !matches!(parser.peek_second(), ProtoToken::Symbol(')'));
             let is_stream = is_stream && parser.eat_keyword("stream");
-            let name = parser.parse_path()?;
+            let name = parser.parse_dotted_name()?;
             parser.expect(')')?;
             Ok::<_, String>((Some(name), is_stream.then_some(true)))
         };
         (method.input_type, method.client_streaming) = message(self)?;
         if !self.eat_keyword("returns") {
-            return self.expected("`returns`");
+            return self.expected_error("`returns`");
         }
         (method.output_type, method.server_streaming) = message(self)?;
         if self.eat(';') {

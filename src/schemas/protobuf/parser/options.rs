@@ -1,7 +1,7 @@
 //! Parses options: `option NAME = VALUE;`, and those in brackets after a field.
 
-use super::tokens::Token;
-use super::{ParseResult, ProtoParser, Syntax};
+use super::tokens::ProtoToken;
+use super::{ParseResult, ProtoParser, ProtoSyntax};
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FieldDescriptorProto, UninterpretedOption};
@@ -22,7 +22,7 @@ impl ProtoParser<'_> {
         let mut name = Vec::new();
         loop {
             let is_extension = self.eat('(');
-            let name_part = if is_extension { self.parse_path()? } else { self.parse_ident()? };
+            let name_part = if is_extension { self.parse_dotted_name()? } else { self.parse_ident()? };
             if is_extension {
                 self.expect(')')?;
             }
@@ -40,7 +40,7 @@ impl ProtoParser<'_> {
             option.aggregate_value = Some(self.parse_aggregate()?);
             return Ok(option);
         }
-        if matches!(self.peek(), Token::Text(_)) {
+        if matches!(self.peek(), ProtoToken::Text(_)) {
             option.string_value = Some(self.parse_bytes()?);
             return Ok(option);
         }
@@ -50,19 +50,19 @@ impl ProtoParser<'_> {
         }
         let sign = if is_negative { -1.0 } else { 1.0 };
         match *self.peek() {
-            Token::Ident("inf") if is_negative => option.double_value = Some(f64::NEG_INFINITY),
-            Token::Ident("nan") if is_negative => option.double_value = Some(f64::NAN),
-            Token::Ident(_) if !is_negative => {
-                option.identifier_value = Some(self.parse_path()?);
+            ProtoToken::Ident("inf") if is_negative => option.double_value = Some(f64::NEG_INFINITY),
+            ProtoToken::Ident("nan") if is_negative => option.double_value = Some(f64::NAN),
+            ProtoToken::Ident(_) if !is_negative => {
+                option.identifier_value = Some(self.parse_dotted_name()?);
                 return Ok(option);
             }
-            Token::Float(number) => option.double_value = Some(sign * number),
-            Token::Integer(number) if !is_negative => option.positive_int_value = Some(number),
-            Token::Integer(number) => match 0_i64.checked_sub_unsigned(number) {
+            ProtoToken::Float(number) => option.double_value = Some(sign * number),
+            ProtoToken::Integer(number) if !is_negative => option.positive_int_value = Some(number),
+            ProtoToken::Integer(number) => match 0_i64.checked_sub_unsigned(number) {
                 Some(number) => option.negative_int_value = Some(number),
                 None => option.double_value = Some(-(number as f64)),
             },
-            _ => return self.expected("a value"),
+            _ => return self.expected_error("a value"),
         }
         self.next += 1;
         Ok(option)
@@ -74,9 +74,9 @@ impl ProtoParser<'_> {
         let mut open = Vec::new();
         loop {
             let closes = match self.peek() {
-                Token::Symbol('{') => Some('}'),
-                Token::Symbol('[') => Some(']'),
-                Token::Symbol('<') => Some('>'),
+                ProtoToken::Symbol('{') => Some('}'),
+                ProtoToken::Symbol('[') => Some(']'),
+                ProtoToken::Symbol('<') => Some('>'),
                 _ => None,
             };
             open.extend(closes);
@@ -84,8 +84,8 @@ impl ProtoParser<'_> {
                 return self.error("these braces stand in each other too often");
             }
             match *self.peek() {
-                Token::End => return self.expected("`}`"),
-                Token::Symbol(sign @ ('}' | ']' | '>')) if open.pop() != Some(sign) => {
+                ProtoToken::End => return self.expected_error("`}`"),
+                ProtoToken::Symbol(sign @ ('}' | ']' | '>')) if open.pop() != Some(sign) => {
                     return self.error(format!("nothing was opened that `{sign}` closes"));
                 }
                 _ => {}
@@ -115,7 +115,7 @@ impl ProtoParser<'_> {
             };
             match name {
                 "default" => {
-                    if self.syntax == Syntax::Proto3 {
+                    if self.syntax == ProtoSyntax::Proto3 {
                         self.next = at;
                         return self.error("proto3 has no defaults of one's own");
                     }

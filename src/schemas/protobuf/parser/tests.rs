@@ -107,7 +107,11 @@ fn edition_features_become_labels_and_options() {
     let options = |file: &FileDescriptorProto| -> Vec<Option<FieldOptions>> {
         file.message_type[0].field.iter().map(|field| field.options.clone()).collect()
     };
-    assert_eq!(options(&read)[2].as_ref().and_then(|options| options.packed), Some(true), "as proto2 has to be told");
+    assert_eq!(
+        options(&read)[2].as_ref().and_then(|options| options.packed),
+        Some(true),
+        "proto2 needs the option explicitly"
+    );
     assert!(
         options(&read)[3]
             .as_ref()

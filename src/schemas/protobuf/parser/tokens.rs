@@ -4,7 +4,7 @@ use std::fmt;
 
 /// The smallest unit of the syntax.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Token<'a> {
+pub(super) enum ProtoToken<'a> {
     /// A name or a keyword: any keyword can be a name, too.
     Ident(&'a str),
     /// An integer without its sign.
@@ -20,15 +20,15 @@ pub(super) enum Token<'a> {
 }
 
 /// The text of a token in errors.
-impl fmt::Display for Token<'_> {
+impl fmt::Display for ProtoToken<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Token::Ident(name) => write!(f, "`{name}`"),
-            Token::Integer(number) => write!(f, "{number}"),
-            Token::Float(number) => write!(f, "{number}"),
-            Token::Text(text) => write!(f, "\"{}\"", text.escape_ascii()),
-            Token::Symbol(ch) => write!(f, "`{ch}`"),
-            Token::End => f.write_str("the end of the file"),
+            ProtoToken::Ident(name) => write!(f, "`{name}`"),
+            ProtoToken::Integer(number) => write!(f, "{number}"),
+            ProtoToken::Float(number) => write!(f, "{number}"),
+            ProtoToken::Text(text) => write!(f, "\"{}\"", text.escape_ascii()),
+            ProtoToken::Symbol(ch) => write!(f, "`{ch}`"),
+            ProtoToken::End => f.write_str("the end of the file"),
         }
     }
 }
@@ -41,32 +41,32 @@ pub(super) fn syntax_error(source: &str, at: usize, reason: impl fmt::Display) -
     format!("line {line}, column {column}: {reason}")
 }
 
-/// All tokens with the positions of their first bytes; the last one is [`Token::End`].
+/// All tokens with the positions of their first bytes; the last one is [`ProtoToken::End`].
 ///
 /// # Errors
 /// The first invalid token, with its position.
-pub(super) fn tokenize(source: &str) -> Result<Vec<(Token<'_>, usize)>, String> {
+pub(super) fn tokenize(source: &str) -> Result<Vec<(ProtoToken<'_>, usize)>, String> {
     let (mut found, mut at) = (Vec::new(), 0);
     loop {
         at = skip_trivia(source, at)?;
         let rest = &source[at..];
         let Some(first) = rest.chars().next() else {
-            found.push((Token::End, at));
+            found.push((ProtoToken::End, at));
             return Ok(found);
         };
         let is_number =
             first.is_ascii_digit() || first == '.' && rest[1..].starts_with(|next: char| next.is_ascii_digit());
         let (token, length) = if first.is_ascii_alphabetic() || first == '_' {
             let length = rest.find(|ch: char| !ch.is_ascii_alphanumeric() && ch != '_').unwrap_or(rest.len());
-            (Token::Ident(&rest[..length]), length)
+            (ProtoToken::Ident(&rest[..length]), length)
         } else if is_number {
             lex_number(rest).ok_or_else(|| syntax_error(source, at, "this is no number"))?
         } else if matches!(first, '"' | '\'') {
             let (text, length) =
                 lex_string(rest, first).map_err(|(offset, reason)| syntax_error(source, at + offset, reason))?;
-            (Token::Text(text), length)
+            (ProtoToken::Text(text), length)
         } else {
-            (Token::Symbol(first), first.len_utf8())
+            (ProtoToken::Symbol(first), first.len_utf8())
         };
         found.push((token, at));
         at += length;
@@ -88,7 +88,7 @@ fn skip_trivia(source: &str, mut at: usize) -> Result<usize, String> {
     }
 }
 
-fn lex_number(rest: &str) -> Option<(Token<'static>, usize)> {
+fn lex_number(rest: &str) -> Option<(ProtoToken<'static>, usize)> {
     let is_exponent = |at: usize| matches!(rest.as_bytes()[at - 1], b'e' | b'E') && !rest.starts_with("0x");
     let length = rest
         .char_indices()
@@ -106,12 +106,12 @@ fn lex_number(rest: &str) -> Option<(Token<'static>, usize)> {
         None => text.parse().ok(),
     };
     if let Some(integer) = integer {
-        return Some((Token::Integer(integer), length));
+        return Some((ProtoToken::Integer(integer), length));
     }
     // Rust also parses words such as `inf`, and C allows a suffix `f`.
     let is_decimal = hex.is_none() && !is_octal && !text.contains('_');
     let float = text.strip_suffix(['f', 'F']).unwrap_or(text).parse().ok().filter(|_| is_decimal)?;
-    Some((Token::Float(float), length))
+    Some((ProtoToken::Float(float), length))
 }
 
 /// The value of a string, and its length with quotes; or an error and its position.

@@ -4,7 +4,7 @@
 //!
 //! Not here: keys and drawing.
 
-use super::{FaultForm, FormSubject};
+use super::{CommandForm, CommandFormKind};
 use crate::numbers::format_bytes;
 use crate::overlays::fields::{FieldValidation, FormField};
 use kafkarium_client::sasl::SaslMechanism;
@@ -12,7 +12,7 @@ use kafkarium_client::secret::Secret;
 use kafkarium_command::access::{
     AclChange, AclFilter, AclOperations, AclResource, QuotaTarget, parse_principal, resource_type_name,
 };
-use kafkarium_command::values::Setting;
+use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{AclCommand, Command, QuotaCommand};
 use kafkarium_engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafkarium_observer::view::NewPassword;
@@ -34,7 +34,7 @@ const OPERATION_HELP: &str = "Read, Write, Create, Delete, Alter, Describe, Desc
 const NAME_HELP: &str = "The resource's name; * is every one. The cluster has none.";
 
 /// The fields of a form, filled with the values of an ACL.
-pub(super) fn build_fields(subject: FormSubject, acl: Option<&Acl>) -> Vec<FormField> {
+pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<FormField> {
     let of_acl = |of: fn(&Acl) -> String| acl.map(of).unwrap_or_default();
     let user = FormField::text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
     let operation = FormField::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
@@ -42,19 +42,19 @@ pub(super) fn build_fields(subject: FormSubject, acl: Option<&Acl>) -> Vec<FormF
     let resource = FormField::choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
     let name = FormField::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
     match subject {
-        FormSubject::Explain => {
+        CommandFormKind::Explain => {
             let host =
                 FormField::text("from host", String::new(), "The client's address. Empty: any that no ACL names.");
             vec![user, operation, resource, name, host]
         }
-        FormSubject::Quota => vec![
+        CommandFormKind::Quota => vec![
             FormField::text("user", String::new(), "A user, or * for every user without a quota of its own."),
             FormField::text("client", String::new(), "A client by its client.id, or *; alone or together with a user."),
             FormField::text("address", String::new(), "Only for connection_creation_rate: an address, or *."),
             FormField::choice("quota", QUOTAS, 0, "What is limited. ← → change a choice."),
             FormField::text("limit", String::new(), "Bytes a second, percent of a thread, or how many a second."),
         ],
-        FormSubject::Password => vec![
+        CommandFormKind::Password => vec![
             FormField::text("user", String::new(), "The name that the user logs in with, without User: before it."),
             FormField::secret("password", "Only a salted hash of it is sent."),
             FormField::choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
@@ -82,38 +82,40 @@ pub(super) fn build_fields(subject: FormSubject, acl: Option<&Acl>) -> Vec<FormF
 }
 
 /// Validates a field.
-pub(super) fn validate_field(form: &FaultForm, subject: FormSubject, label: &str) -> FieldValidation {
-    let value = form.get(label);
+pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label: &str) -> FieldValidation {
+    let value = form.trimmed_value(label);
     let to_validation = |outcome: Result<String, String>| match outcome {
         Ok(meaning) if meaning.is_empty() || meaning == value => FieldValidation::Valid,
         Ok(meaning) => FieldValidation::Info(meaning),
         Err(reason) => FieldValidation::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
     };
     match (subject, label) {
-        (FormSubject::Quota, _) => validate_quota(form, label),
-        (FormSubject::Password, "user" | "password") if form.raw_value(label).is_empty() => {
+        (CommandFormKind::Quota, _) => validate_quota(form, label),
+        (CommandFormKind::Password, "user" | "password") if form.raw_value(label).is_empty() => {
             FieldValidation::Invalid("is missing".to_owned())
         }
-        (FormSubject::Password, _) => FieldValidation::Valid,
+        (CommandFormKind::Password, _) => FieldValidation::Valid,
         (_, "user") => to_validation(parse_principal(value)),
-        (FormSubject::Explain, "operation") => {
-            to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(short_error))
+        (CommandFormKind::Explain, "operation") => {
+            to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(invalid_operation_message))
         }
-        (_, "operation") => to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(short_error)),
-        (_, "name") if form.get("resource") == "cluster" => FieldValidation::Valid,
+        (_, "operation") => {
+            to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(invalid_operation_message))
+        }
+        (_, "name") if form.trimmed_value("resource") == "cluster" => FieldValidation::Valid,
         (_, "name") if value.is_empty() => FieldValidation::Invalid("which one? * is every one".to_owned()),
         _ => FieldValidation::Valid,
     }
 }
 
 /// A short error: the help of the field lists all operations.
-fn short_error(_: String) -> String {
+fn invalid_operation_message(_: String) -> String {
     "no such operation".to_owned()
 }
 
-fn validate_quota(form: &FaultForm, label: &str) -> FieldValidation {
-    let is_of_address = form.get("quota") == "connection_creation_rate";
-    let has = |label: &str| !form.get(label).is_empty();
+fn validate_quota(form: &CommandForm, label: &str) -> FieldValidation {
+    let is_of_address = form.trimmed_value("quota") == "connection_creation_rate";
+    let has = |label: &str| !form.trimmed_value(label).is_empty();
     match label {
         "address" if is_of_address && !has("address") => {
             FieldValidation::Invalid("which? * is every other one".to_owned())
@@ -123,8 +125,8 @@ fn validate_quota(form: &FaultForm, label: &str) -> FieldValidation {
         "user" if !is_of_address && !has("user") && !has("client") => {
             FieldValidation::Invalid("a user or a client".to_owned())
         }
-        "limit" => match form.get("limit").parse::<f64>() {
-            Ok(limit) if limit.is_finite() && limit > 0.0 && form.get("quota").ends_with("byte_rate") => {
+        "limit" => match form.trimmed_value("limit").parse::<f64>() {
+            Ok(limit) if limit.is_finite() && limit > 0.0 && form.trimmed_value("quota").ends_with("byte_rate") => {
                 FieldValidation::Info(format!("{}/s", format_bytes(limit as u64)))
             }
             Ok(limit) if limit.is_finite() && limit > 0.0 => FieldValidation::Valid,
@@ -135,38 +137,38 @@ fn validate_quota(form: &FaultForm, label: &str) -> FieldValidation {
 }
 
 /// The resource that a form names.
-fn parse_resource(form: &FaultForm) -> Option<AclResource> {
-    let AclFilter { kind, .. } = form.get("resource").parse().ok()?;
+fn parse_resource(form: &CommandForm) -> Option<AclResource> {
+    let AclFilter { kind, .. } = form.trimmed_value("resource").parse().ok()?;
     match kind? {
         ResourceType::Cluster => Some(AclResource::cluster()),
-        kind => Some(AclResource { kind, name: form.get("name").to_owned() }),
+        kind => Some(AclResource { kind, name: form.trimmed_value("name").to_owned() }),
     }
 }
 
 /// The command of a form; `None`: it is incomplete, or it sets a password.
-pub(super) fn build_command(form: &FaultForm, subject: FormSubject) -> Option<Command> {
-    let given = |label: &str| Some(form.get(label).to_owned()).filter(|text| !text.is_empty());
-    let user = || parse_principal(form.get("user")).ok();
+pub(super) fn build_command(form: &CommandForm, subject: CommandFormKind) -> Option<Command> {
+    let given = |label: &str| Some(form.trimmed_value(label).to_owned()).filter(|text| !text.is_empty());
+    let user = || parse_principal(form.trimmed_value("user")).ok();
     match subject {
-        FormSubject::Explain => Some(Command::Acl(AclCommand::Explain {
+        CommandFormKind::Explain => Some(Command::Acl(AclCommand::Explain {
             principal: user()?,
-            operation: form.get("operation").parse().ok()?,
+            operation: form.trimmed_value("operation").parse().ok()?,
             resource: parse_resource(form)?,
             host: given("from host"),
         })),
-        FormSubject::Acl => Some(Command::Acl(AclCommand::Add(AclChange {
+        CommandFormKind::Acl => Some(Command::Acl(AclCommand::Add(AclChange {
             principal: user()?,
-            operations: form.get("operation").parse().ok()?,
+            operations: form.trimmed_value("operation").parse().ok()?,
             resource: parse_resource(form)?,
-            prefixed: form.get("applies to") == PATTERNS[1],
+            prefixed: form.trimmed_value("applies to") == PATTERNS[1],
             host: given("from host").unwrap_or_else(|| WILDCARD.to_owned()),
-            deny: form.get("permission") == "deny",
+            deny: form.trimmed_value("permission") == "deny",
         }))),
-        FormSubject::Quota => {
+        CommandFormKind::Quota => {
             let every_other = |label| given(label).map(|name| if name == WILDCARD { String::new() } else { name });
             let entity =
                 QuotaTarget { user: every_other("user"), client: every_other("client"), ip: every_other("address") };
-            let quota = Setting { key: form.get("quota").to_owned(), value: given("limit")? };
+            let quota = KeyValueArg { key: form.trimmed_value("quota").to_owned(), value: given("limit")? };
             Some(Command::Quota(QuotaCommand::Set { whose: entity, quotas: vec![quota] }))
         }
         _ => None,
@@ -174,10 +176,10 @@ pub(super) fn build_command(form: &FaultForm, subject: FormSubject) -> Option<Co
 }
 
 /// The password that a form sets.
-pub(super) fn new_password(form: &FaultForm) -> NewPassword {
-    let is_shorter = form.get("logs in by") == MECHANISMS[1];
+pub(super) fn build_password(form: &CommandForm) -> NewPassword {
+    let is_shorter = form.trimmed_value("logs in by") == MECHANISMS[1];
     NewPassword {
-        user: form.get("user").to_owned(),
+        user: form.trimmed_value("user").to_owned(),
         mechanism: if is_shorter { SaslMechanism::ScramSha256 } else { SaslMechanism::ScramSha512 },
         password: Secret::from(form.raw_value("password")),
     }

@@ -15,16 +15,18 @@
 
 mod access_form;
 
-use super::fields::{FieldValidation, FieldValue, FormField};
+use super::fields::{FieldValidation, FormField, FormFieldValue};
 use super::{draw_dialog, palette};
 use crate::commands::is_valid_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::msg::{Cmd, CommandPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
 use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_command::link_faults::LinkFaults;
-use kafkarium_command::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
+use kafkarium_command::values::{
+    ByteRate, Percentage, SkewMillis, format_duration_arg, format_link_end, parse_duration,
+};
 use kafkarium_command::{AclCommand, Command, parse_line};
 use kafkarium_engine::access::acl::Acl;
 use kafkarium_observer::view::{BrokerId, ClusterView};
@@ -33,7 +35,7 @@ use std::time::Duration;
 
 /// The subject of a form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FormSubject {
+pub enum CommandFormKind {
     /// One direction of a link, or both.
     Link(BrokerId, BrokerId),
     /// How slow a broker's disk is.
@@ -42,7 +44,7 @@ pub enum FormSubject {
     Corrupt(BrokerId),
     /// How wrong a broker's clock is.
     Skew(BrokerId),
-    /// The name of the demo that is saved.
+    /// The name of the lesson that is saved.
     Save,
     Acl,
     /// Whether a user may do something.
@@ -52,23 +54,26 @@ pub enum FormSubject {
     Password,
 }
 
-impl FormSubject {
+impl CommandFormKind {
     /// Whether it is about access.
     fn is_access(self) -> bool {
-        matches!(self, FormSubject::Acl | FormSubject::Explain | FormSubject::Quota | FormSubject::Password)
+        matches!(
+            self,
+            CommandFormKind::Acl | CommandFormKind::Explain | CommandFormKind::Quota | CommandFormKind::Password
+        )
     }
 }
 
-/// The state of a form.
+/// The state of a form that builds commands: for a fault, an ACL, a quota, a password, or saving a lesson.
 #[derive(Debug, Clone)]
-pub struct FaultForm {
-    subject: FormSubject,
+pub struct CommandForm {
+    subject: CommandFormKind,
     fields: Vec<FormField>,
     focus: usize,
     /// The faults of the link when the form was opened.
     before: LinkFaults,
     lag_time_max_ms: Option<u64>,
-    forecast: Option<CommandForecast>,
+    forecast: Option<CommandPreview>,
     /// The options with which Kafka's own tools connect; empty: they cannot.
     server: String,
 }
@@ -81,13 +86,13 @@ const LABEL_CELLS: u16 = 14;
 const VALUE_CELLS: u16 = 26;
 
 /// A time that may be left empty; zero is written as nothing.
-fn optional_duration(time: Duration) -> String {
-    if time.is_zero() { String::new() } else { duration_argument(time) }
+fn format_optional_duration(time: Duration) -> String {
+    if time.is_zero() { String::new() } else { format_duration_arg(time) }
 }
 
-fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
+fn fields(subject: CommandFormKind, faults: LinkFaults) -> Vec<FormField> {
     match subject {
-        FormSubject::Link(..) => {
+        CommandFormKind::Link(..) => {
             let traffic = if faults.is_cut { 1 } else { usize::from(faults.is_held) * 2 };
             let loss = Percentage { per_million: faults.loss_per_million };
             let loss = if faults.loss_per_million == 0 { String::new() } else { loss.to_string() };
@@ -104,12 +109,12 @@ fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
                 ),
                 FormField::text(
                     "delay",
-                    optional_duration(faults.delay),
+                    format_optional_duration(faults.delay),
                     "The delay of each message: 120ms, 2s. Empty: none.",
                 ),
                 FormField::text(
                     "jitter",
-                    optional_duration(faults.jitter),
+                    format_optional_duration(faults.jitter),
                     "A random delay on top, for each message: up to 40ms.",
                 ),
                 FormField::text("loss", loss, "The share of messages that are lost: 5%, 0.5%. Empty: none."),
@@ -121,18 +126,18 @@ fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
                 FormField::text("rate", rate.unwrap_or_default(), "The bandwidth: 64KiB/s. Empty: no limit."),
             ]
         }
-        FormSubject::SlowDisk(_) => {
+        CommandFormKind::SlowDisk(_) => {
             vec![FormField::text(
                 "each write",
                 "200ms".to_owned(),
                 "The extra time of each write: 200ms, 2s. 0s: none.",
             )]
         }
-        FormSubject::Corrupt(_) => vec![
+        CommandFormKind::Corrupt(_) => vec![
             FormField::text("partition", String::new(), "The partition: orders-0. Empty: the largest one."),
             FormField::text("offset", String::new(), "The batch that holds this offset. Empty: the last one."),
         ],
-        FormSubject::Save => vec![
+        CommandFormKind::Save => vec![
             FormField::text(
                 "name",
                 "faults".to_owned(),
@@ -140,7 +145,7 @@ fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
             ),
             FormField::choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
         ],
-        FormSubject::Skew(_) => {
+        CommandFormKind::Skew(_) => {
             vec![FormField::text(
                 "ahead by",
                 "+5s".to_owned(),
@@ -151,13 +156,13 @@ fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
     }
 }
 
-impl FaultForm {
+impl CommandForm {
     /// A form. That of a link has the present faults.
-    pub fn new(subject: FormSubject, view: &ClusterView) -> FaultForm {
+    pub fn new(subject: CommandFormKind, view: &ClusterView) -> CommandForm {
         let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
-        let shown = shown.filter(|link| matches!(subject, FormSubject::Link(from, to) if link.ends == (from, to)));
+        let shown = shown.filter(|link| matches!(subject, CommandFormKind::Link(from, to) if link.ends == (from, to)));
         let before = shown.map_or(LinkFaults::default(), |link| link.faults);
-        FaultForm {
+        CommandForm {
             subject,
             fields: fields(subject, before),
             focus: 0,
@@ -169,13 +174,13 @@ impl FaultForm {
     }
 
     /// A form for access, filled with the values of an ACL.
-    pub fn for_access(subject: FormSubject, acl: Option<&Acl>, view: &ClusterView) -> FaultForm {
-        FaultForm { fields: access_form::build_fields(subject, acl), ..FaultForm::new(subject, view) }
+    pub fn for_access(subject: CommandFormKind, acl: Option<&Acl>, view: &ClusterView) -> CommandForm {
+        CommandForm { fields: access_form::build_fields(subject, acl), ..CommandForm::new(subject, view) }
     }
 
     /// The same with the focus on a field.
     #[must_use]
-    pub fn with_focus(mut self, label: &str) -> FaultForm {
+    pub fn with_focus(mut self, label: &str) -> CommandForm {
         self.focus = self.fields.iter().position(|field| field.label == label).unwrap_or(0);
         self
     }
@@ -183,13 +188,13 @@ impl FaultForm {
     /// The text of a field as it was typed.
     fn raw_value(&self, label: &str) -> &str {
         match self.fields.iter().find(|field| field.label == label).map(|field| &field.content) {
-            Some(FieldValue::Text(input) | FieldValue::Secret(input)) => input.value(),
+            Some(FormFieldValue::Text(input) | FormFieldValue::Secret(input)) => input.value(),
             _ => "",
         }
     }
 
     /// The value of a field, without blanks around it.
-    fn get(&self, label: &str) -> &str {
+    fn trimmed_value(&self, label: &str) -> &str {
         self.fields.iter().find(|field| field.label == label).map_or("", FormField::value)
     }
 
@@ -198,7 +203,7 @@ impl FaultForm {
         if self.subject.is_access() {
             return access_form::validate_field(self, self.subject, label);
         }
-        let value = self.get(label);
+        let value = self.trimmed_value(label);
         let invalid =
             |message: String| FieldValidation::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
         match label {
@@ -210,7 +215,7 @@ impl FaultForm {
                 Ok(_) => FieldValidation::Valid,
             },
             "each write" => FieldValidation::Invalid("how long?".to_owned()),
-            "loss" | "reorder" if !value.is_empty() => match parse_share(value) {
+            "loss" | "reorder" if !value.is_empty() => match parse_percentage(value) {
                 Err(message) => invalid(message),
                 Ok(Percentage { per_million: 1_000_000 }) if label == "loss" => {
                     FieldValidation::Warning("all of them: like a cut".to_owned())
@@ -224,7 +229,7 @@ impl FaultForm {
                 Err(message) => invalid(message),
                 Ok(_) => FieldValidation::Valid,
             },
-            "ahead by" => match value.parse::<Skew>() {
+            "ahead by" => match value.parse::<SkewMillis>() {
                 Err(message) => invalid(message),
                 Ok(skew) if skew.millis == 0 => FieldValidation::Info("right again".to_owned()),
                 Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
@@ -234,7 +239,7 @@ impl FaultForm {
                 FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
             "name" => FieldValidation::Info(format!("{value}.md")),
-            "offset" if !value.is_empty() && self.get("partition").is_empty() => {
+            "offset" if !value.is_empty() && self.trimmed_value("partition").is_empty() => {
                 FieldValidation::Invalid("of which partition?".to_owned())
             }
             "partition" | "offset" if !value.is_empty() => {
@@ -251,30 +256,32 @@ impl FaultForm {
         self.lag_time_max_ms.is_some_and(|most| delay.as_millis() >= u128::from(most))
     }
 
-    fn first_invalid(&self) -> Option<usize> {
+    fn first_invalid_field(&self) -> Option<usize> {
         self.fields.iter().position(|field| matches!(self.validate(field.label), FieldValidation::Invalid(_)))
     }
 
     /// The commands of the form, in their order.
     pub fn command_lines(&self) -> Vec<String> {
         match self.subject {
-            FormSubject::Link(from, to) => self.link_lines(from, to),
-            FormSubject::SlowDisk(id) if parse_duration(self.get("each write")).is_ok_and(|time| time.is_zero()) => {
+            CommandFormKind::Link(from, to) => self.link_command_lines(from, to),
+            CommandFormKind::SlowDisk(id)
+                if parse_duration(self.trimmed_value("each write")).is_ok_and(|time| time.is_zero()) =>
+            {
                 vec![format!("disk heal {id}")]
             }
-            FormSubject::SlowDisk(id) => vec![format!("disk slow {id} {}", self.get("each write"))],
-            FormSubject::Corrupt(id) => {
-                let named = |flag: &str, label| match self.get(label) {
+            CommandFormKind::SlowDisk(id) => vec![format!("disk slow {id} {}", self.trimmed_value("each write"))],
+            CommandFormKind::Corrupt(id) => {
+                let named = |flag: &str, label| match self.trimmed_value(label) {
                     "" => String::new(),
                     value => format!(" --{flag} {value}"),
                 };
                 vec![format!("disk corrupt {id}{}{}", named("partition", "partition"), named("offset", "offset"))]
             }
-            FormSubject::Save => {
-                let force = if self.get("file") == FILE[1] { " --force" } else { "" };
-                vec![format!("save {}{force}", self.get("name"))]
+            CommandFormKind::Save => {
+                let force = if self.trimmed_value("file") == FILE[1] { " --force" } else { "" };
+                vec![format!("save {}{force}", self.trimmed_value("name"))]
             }
-            FormSubject::Skew(id) => vec![format!("clock skew {id} {}", self.get("ahead by"))],
+            CommandFormKind::Skew(id) => vec![format!("clock skew {id} {}", self.trimmed_value("ahead by"))],
             subject => access_form::build_command(self, subject).iter().map(ToString::to_string).collect(),
         }
     }
@@ -288,17 +295,19 @@ impl FaultForm {
         Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options("add")))
     }
 
-    fn link_lines(&self, from: BrokerId, to: BrokerId) -> Vec<String> {
-        let both = self.get("applies to") == DIRECTIONS[1];
+    fn link_command_lines(&self, from: BrokerId, to: BrokerId) -> Vec<String> {
+        let both = self.trimmed_value("applies to") == DIRECTIONS[1];
         let between = if both { " " } else { " to " };
         let spec = format!("{}{between}{}", format_link_end(from), format_link_end(to));
-        let time = |label| parse_duration(self.get(label)).unwrap_or_default();
-        let rate = self.get("rate").parse::<ByteRate>().ok().map(|rate| rate.0.0);
+        let time = |label| parse_duration(self.trimmed_value(label)).unwrap_or_default();
+        let rate = self.trimmed_value("rate").parse::<ByteRate>().ok().map(|rate| rate.0.0);
         let mut after = self.before;
-        (after.is_cut, after.is_held) = (self.get("traffic") == "cut", self.get("traffic") == "hold");
+        (after.is_cut, after.is_held) =
+            (self.trimmed_value("traffic") == "cut", self.trimmed_value("traffic") == "hold");
         (after.delay, after.jitter) = (time("delay"), time("jitter"));
-        after.loss_per_million = parse_share(self.get("loss")).map_or(0, |share| share.per_million);
-        after.reordered_per_million = parse_share(self.get("reorder")).map_or(0, |share| share.per_million);
+        after.loss_per_million = parse_percentage(self.trimmed_value("loss")).map_or(0, |share| share.per_million);
+        after.reordered_per_million =
+            parse_percentage(self.trimmed_value("reorder")).map_or(0, |share| share.per_million);
         after.bytes_per_s = rate;
         let mut before = self.before;
         let mut lines = Vec::new();
@@ -311,7 +320,7 @@ impl FaultForm {
         }
         // For both directions: the other one may have other faults.
         let is_new = |changed: bool, set: bool| changed || (both && set);
-        let (delay, jitter) = (duration_argument(after.delay), duration_argument(after.jitter));
+        let (delay, jitter) = (format_duration_arg(after.delay), format_duration_arg(after.jitter));
         let late = !after.delay.is_zero() || !after.jitter.is_zero();
         if is_new((before.delay, before.jitter) != (after.delay, after.jitter), late) {
             let more = if after.jitter.is_zero() { String::new() } else { format!(" --jitter {jitter}") };
@@ -337,13 +346,13 @@ impl FaultForm {
 
     /// Whether it changes the cluster.
     pub fn changes_cluster(&self) -> bool {
-        !matches!(self.subject, FormSubject::Save | FormSubject::Explain)
+        !matches!(self.subject, CommandFormKind::Save | CommandFormKind::Explain)
     }
 
     /// Requests the effect of the last command, which is the most severe.
-    pub fn forecast_requests(&self) -> Vec<Cmd> {
+    pub fn preview_requests(&self) -> Vec<Cmd> {
         match self.command_lines().pop() {
-            Some(line) if self.first_invalid().is_none() && self.subject != FormSubject::Save => {
+            Some(line) if self.first_invalid_field().is_none() && self.subject != CommandFormKind::Save => {
                 vec![Cmd::RequestForecast(line)]
             }
             _ => Vec::new(),
@@ -351,19 +360,19 @@ impl FaultForm {
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: CommandForecast) {
+    pub fn forecast(&mut self, forecast: CommandPreview) {
         self.forecast = Some(forecast);
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let count = self.fields.len();
         let back = key.code == KeyCode::BackTab || key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
-            KeyCode::Esc => return DialogOutcome::close(),
-            KeyCode::Enter => return self.send(),
+            KeyCode::Esc => return DialogResponse::close(),
+            KeyCode::Enter => return self.submit(),
             KeyCode::Tab | KeyCode::BackTab => {
                 self.focus = (self.focus + if back { count - 1 } else { 1 }) % count;
-                return DialogOutcome::stay();
+                return DialogResponse::stay();
             }
             KeyCode::Up => self.focus = self.focus.saturating_sub(1),
             KeyCode::Down => self.focus = (self.focus + 1).min(count - 1),
@@ -371,68 +380,70 @@ impl FaultForm {
         }
         let changed = match (&mut self.fields[self.focus].content, key.code) {
             (_, KeyCode::Up | KeyCode::Down) => false,
-            (FieldValue::Choice(options, at), KeyCode::Left) => {
+            (FormFieldValue::Choice(options, at), KeyCode::Left) => {
                 *at = (*at + options.len() - 1) % options.len();
                 true
             }
-            (FieldValue::Choice(options, at), KeyCode::Right | KeyCode::Char(' ')) => {
+            (FormFieldValue::Choice(options, at), KeyCode::Right | KeyCode::Char(' ')) => {
                 *at = (*at + 1) % options.len();
                 true
             }
-            (FieldValue::Choice(options, at), KeyCode::Char(typed)) => {
+            (FormFieldValue::Choice(options, at), KeyCode::Char(typed)) => {
                 // A choice is also made by its first letter.
                 let matched = options.iter().position(|option| option.starts_with(typed));
                 let changed = matched.is_some_and(|matched| matched != *at);
                 *at = matched.unwrap_or(*at);
                 changed
             }
-            (FieldValue::Choice(..), _) => false,
-            (FieldValue::Text(input) | FieldValue::Secret(input), _) => edit_input(input, key),
+            (FormFieldValue::Choice(..), _) => false,
+            (FormFieldValue::Text(input) | FormFieldValue::Secret(input), _) => edit_input(input, key),
         };
-        DialogOutcome { close: false, cmds: if changed { self.forecast_requests() } else { Vec::new() } }
+        DialogResponse { close: false, cmds: if changed { self.preview_requests() } else { Vec::new() } }
     }
 
     /// Pasted text goes into the field with the focus.
-    pub fn on_paste(&mut self, pasted: &str) -> DialogOutcome {
-        if let FieldValue::Text(input) | FieldValue::Secret(input) = &mut self.fields[self.focus].content {
+    pub fn on_paste(&mut self, pasted: &str) -> DialogResponse {
+        if let FormFieldValue::Text(input) | FormFieldValue::Secret(input) = &mut self.fields[self.focus].content {
             insert_text(input, pasted);
         }
-        DialogOutcome { close: false, cmds: self.forecast_requests() }
+        DialogResponse { close: false, cmds: self.preview_requests() }
     }
 
-    fn send(&mut self) -> DialogOutcome {
-        if let Some(index) = self.first_invalid() {
+    fn submit(&mut self) -> DialogResponse {
+        if let Some(index) = self.first_invalid_field() {
             self.focus = index;
-            return DialogOutcome::stay();
+            return DialogResponse::stay();
         }
-        if self.subject == FormSubject::Password {
-            return DialogOutcome::close_with(Cmd::SetPassword(access_form::new_password(self)));
+        if self.subject == CommandFormKind::Password {
+            return DialogResponse::close_with(Cmd::SetPassword(access_form::build_password(self)));
         }
         // The form has shown the effect, so there is no second question about damage that cannot be undone.
-        let to_cmd = if matches!(self.subject, FormSubject::Corrupt(_)) { Cmd::Submit } else { Cmd::Run };
-        DialogOutcome { close: true, cmds: self.command_lines().into_iter().map(to_cmd).collect() }
+        let to_cmd = if matches!(self.subject, CommandFormKind::Corrupt(_)) { Cmd::Submit } else { Cmd::Run };
+        DialogResponse { close: true, cmds: self.command_lines().into_iter().map(to_cmd).collect() }
     }
 
     fn title(&self) -> String {
         match self.subject {
-            FormSubject::Link(from, to) => format!("Link {} → {}", format_link_end(from), format_link_end(to)),
-            FormSubject::SlowDisk(id) => format!("Slow disk of broker {id}"),
-            FormSubject::Corrupt(id) => format!("Flip a byte on the disk of broker {id}"),
-            FormSubject::Save => "Save what was done as a demo".to_owned(),
-            FormSubject::Skew(id) => format!("Clock of broker {id}"),
-            FormSubject::Acl => "New ACL".to_owned(),
-            FormSubject::Explain => "May a user do this?".to_owned(),
-            FormSubject::Quota => "Quota".to_owned(),
-            FormSubject::Password => "Password of a user".to_owned(),
+            CommandFormKind::Link(from, to) => format!("Link {} → {}", format_link_end(from), format_link_end(to)),
+            CommandFormKind::SlowDisk(id) => format!("Slow disk of broker {id}"),
+            CommandFormKind::Corrupt(id) => format!("Flip a byte on the disk of broker {id}"),
+            CommandFormKind::Save => "Save what was done as a demo".to_owned(),
+            CommandFormKind::Skew(id) => format!("Clock of broker {id}"),
+            CommandFormKind::Acl => "New ACL".to_owned(),
+            CommandFormKind::Explain => "May a user do this?".to_owned(),
+            CommandFormKind::Quota => "Quota".to_owned(),
+            CommandFormKind::Password => "Password of a user".to_owned(),
         }
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = *pen.theme;
         let lines = self.command_lines();
-        let button = match self.first_invalid() {
+        let button = match self.first_invalid_field() {
             Some(index) => format!("do it (fix {})", self.fields[index].label),
-            None if lines.is_empty() && self.subject != FormSubject::Password => "close (nothing changed)".to_owned(),
+            None if lines.is_empty() && self.subject != CommandFormKind::Password => {
+                "close (nothing changed)".to_owned()
+            }
             None => "do it".to_owned(),
         };
         let keys = [("↵", button.as_str()), ("Tab", "next field"), ("Esc", "close")];
@@ -471,7 +482,7 @@ impl FaultForm {
             write_line(&format!("{label}{text}"), theme.fg(ColorRole::Dim));
         }
         let forecast = self.forecast.as_ref().filter(|forecast| lines.last() == Some(&forecast.line));
-        if let Some(consequence) = forecast.and_then(|forecast| forecast.consequence.as_ref()) {
+        if let Some(consequence) = forecast.and_then(|forecast| forecast.effect.as_ref()) {
             let (role, glyph) = palette::severity_style(consequence.severity);
             for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(2).enumerate() {
                 let mark = if row == 0 { glyph } else { " " };
@@ -482,7 +493,7 @@ impl FaultForm {
 }
 
 /// A share, with or without its `%`.
-fn parse_share(text: &str) -> Result<Percentage, String> {
+fn parse_percentage(text: &str) -> Result<Percentage, String> {
     if text.is_empty() {
         return Ok(Percentage { per_million: 0 });
     }

@@ -15,19 +15,19 @@
 mod validation;
 mod view;
 
-use super::fields::{FieldValue, FormField};
-use super::{DialogOutcome, normalize_newlines, one_line};
+use super::fields::{FormField, FormFieldValue};
+use super::{DialogResponse, join_lines, normalize_newlines};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
 use crate::text_input::{edit_input, insert_text};
-use kafkarium_command::values::duration_argument;
-use kafkarium_command::{Acks, DisplayRecord, ProduceDraft};
-use kafkarium_observer::view::{ClusterView, PlacementRequest, TailStart, TopicDetail, TopicSummary};
+use kafkarium_command::values::format_duration_arg;
+use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput};
+use kafkarium_observer::view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
 use std::time::Duration;
 use tui_input::Input;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FormKind {
+pub enum TopicFormKind {
     /// Send records.
     Produce,
     /// Read records.
@@ -40,7 +40,7 @@ pub enum FormKind {
 
 /// The topic before the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct TopicState {
+struct CurrentTopicConfig {
     name: String,
     partitions: u32,
     replicas: u32,
@@ -53,15 +53,15 @@ struct TopicState {
 /// The state of a form that produces, consumes, creates a topic or alters one.
 #[derive(Debug, Clone)]
 pub struct TopicForm {
-    pub kind: FormKind,
+    pub kind: TopicFormKind,
     fields: Vec<FormField>,
     focus: usize,
     topics: Vec<TopicSummary>,
-    current: Option<TopicState>,
+    current: Option<CurrentTopicConfig>,
     /// The record that is sent again: fields that the user does not edit keep their value, also if text cannot show it (empty, or null).
-    resend: Option<ProduceDraft>,
+    resend: Option<ProduceFormInput>,
     brokers: usize,
-    alive: usize,
+    alive_brokers: usize,
     bootstrap: String,
     /// The setting that the form was opened with.
     initial_setting: String,
@@ -85,9 +85,9 @@ const RETENTION_HELP: &str = "How long records are kept: 90m, 7d, forever. Empty
 const MIN_ISR_HELP: &str = "In-sync replicas that acks=all needs. Empty: the cluster's.";
 const SETTINGS_HELP: &str = "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …";
 
-fn fields(kind: FormKind, topic: &str, brokers: usize, current: Option<&TopicState>) -> Vec<FormField> {
+fn fields(kind: TopicFormKind, topic: &str, brokers: usize, current: Option<&CurrentTopicConfig>) -> Vec<FormField> {
     match (kind, current) {
-        (FormKind::Produce, _) => vec![
+        (TopicFormKind::Produce, _) => vec![
             FormField::text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
             FormField::text("key", "", "Records with the same key go to the same partition, in order. Empty: no key."),
             FormField::text("value", "", "The record. Empty: a tombstone, which deletes its key in a compacted topic."),
@@ -101,13 +101,13 @@ fn fields(kind: FormKind, topic: &str, brokers: usize, current: Option<&TopicSta
             ),
             FormField::text("headers", "", "Names and values: trace=7f3a source=web"),
         ],
-        (FormKind::Consume, _) => {
+        (TopicFormKind::Consume, _) => {
             vec![
                 FormField::text("topic", topic, "The topic."),
                 FormField::choice("from", FROM, 0, "Where to start reading."),
             ]
         }
-        (FormKind::AlterTopic, Some(current)) => {
+        (TopicFormKind::AlterTopic, Some(current)) => {
             let cleanup = CLEANUP.iter().position(|policy| *policy == current.cleanup).unwrap_or(0);
             vec![
                 FormField::text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
@@ -117,7 +117,7 @@ fn fields(kind: FormKind, topic: &str, brokers: usize, current: Option<&TopicSta
                 FormField::text("settings", "", SETTINGS_HELP),
             ]
         }
-        (FormKind::NewTopic | FormKind::AlterTopic, _) => vec![
+        (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => vec![
             FormField::text("name", topic, "Letters, digits, dot, dash, underscore."),
             FormField::text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
             FormField::text(
@@ -133,11 +133,11 @@ fn fields(kind: FormKind, topic: &str, brokers: usize, current: Option<&TopicSta
     }
 }
 
-impl TopicState {
-    fn from_detail(detail: &TopicDetail) -> TopicState {
+impl CurrentTopicConfig {
+    fn from_detail(detail: &TopicDetail) -> CurrentTopicConfig {
         let known = |text: String| if detail.row.has_settings { text } else { String::new() };
         let retention = detail.value("retention.ms").unwrap_or_default();
-        TopicState {
+        CurrentTopicConfig {
             name: detail.row.name.to_string(),
             partitions: detail.row.partitions,
             replicas: detail.row.replicas,
@@ -145,7 +145,7 @@ impl TopicState {
             min_isr: known(detail.row.min_isr.to_string()),
             cleanup: detail.row.cleanup.clone(),
             retention: known(
-                retention.parse().map_or(FOREVER.to_owned(), |ms| duration_argument(Duration::from_millis(ms))),
+                retention.parse().map_or(FOREVER.to_owned(), |ms| format_duration_arg(Duration::from_millis(ms))),
             ),
         }
     }
@@ -153,16 +153,17 @@ impl TopicState {
 
 impl TopicForm {
     /// A form for a topic (empty: none chosen yet).
-    pub fn new(kind: FormKind, topic: &str, view: &ClusterView) -> TopicForm {
+    pub fn new(kind: TopicFormKind, topic: &str, view: &ClusterView) -> TopicForm {
         TopicForm::with_state(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
-    pub fn alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::with_state(FormKind::AlterTopic, "", Some(TopicState::from_detail(detail)), view);
+    pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
+        let mut form =
+            TopicForm::with_state(TopicFormKind::AlterTopic, "", Some(CurrentTopicConfig::from_detail(detail)), view);
         if let Some(setting) = setting {
             form.focus = form.fields.len() - 1;
-            form.fields[form.focus].content = FieldValue::Text(Input::new(setting.to_owned()));
+            form.fields[form.focus].content = FormFieldValue::Text(Input::new(setting.to_owned()));
             setting.clone_into(&mut form.initial_setting);
         }
         form
@@ -170,7 +171,7 @@ impl TopicForm {
 
     /// The form that sends a record again. The user may edit it.
     pub fn resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::with_state(FormKind::Produce, topic, None, view);
+        let mut form = TopicForm::with_state(TopicFormKind::Produce, topic, None, view);
         let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
         let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
         // A negative partition means: by the key.
@@ -182,29 +183,34 @@ impl TopicForm {
             ("headers", headers.join(" ")),
         ] {
             if let Some(field) = form.fields.iter_mut().find(|field| field.label == label) {
-                field.content = FieldValue::Text(Input::new(value));
+                field.content = FormFieldValue::Text(Input::new(value));
             }
         }
         form.focus = 2;
-        form.resend = Some(ProduceDraft {
+        form.resend = Some(ProduceFormInput {
             key: record.key.clone(),
             value: record.value.clone(),
             headers: record.headers.clone(),
-            ..ProduceDraft::default()
+            ..ProduceFormInput::default()
         });
         form
     }
 
-    fn with_state(kind: FormKind, topic: &str, current: Option<TopicState>, view: &ClusterView) -> TopicForm {
+    fn with_state(
+        kind: TopicFormKind,
+        topic: &str,
+        current: Option<CurrentTopicConfig>,
+        view: &ClusterView,
+    ) -> TopicForm {
         TopicForm {
             kind,
             fields: fields(kind, topic, view.brokers.len(), current.as_ref()),
-            focus: usize::from(kind == FormKind::Produce && !topic.is_empty()),
+            focus: usize::from(kind == TopicFormKind::Produce && !topic.is_empty()),
             topics: Vec::new(),
             current,
             resend: None,
             brokers: view.brokers.len(),
-            alive: view.brokers.iter().filter(|card| card.state.is_responsive()).count(),
+            alive_brokers: view.brokers.iter().filter(|card| card.state.is_responsive()).count(),
             bootstrap: view.host.kafka_tool_options(),
             initial_setting: String::new(),
             sent: 0,
@@ -213,53 +219,57 @@ impl TopicForm {
 
     /// Whether its first field is an existing topic.
     fn has_topic_field(&self) -> bool {
-        matches!(self.kind, FormKind::Produce | FormKind::Consume)
+        matches!(self.kind, TopicFormKind::Produce | TopicFormKind::Consume)
     }
 
     /// The existing topics, for validation and completion.
     pub fn topics(&mut self, topics: Vec<TopicSummary>) {
         // Only the first time: a user who empties the field types another one.
         if self.topics.is_empty()
-            && self.value(0).is_empty()
+            && self.value_at(0).is_empty()
             && self.has_topic_field()
             && let Some(first) = topics.iter().find(|topic| !topic.internal)
         {
-            self.fields[0].content = FieldValue::Text(Input::new(first.name.to_string()));
+            self.fields[0].content = FormFieldValue::Text(Input::new(first.name.to_string()));
         }
         self.topics = topics;
     }
 
     /// The placement for the preview: that of the new partitions.
-    pub fn placement(&self) -> Option<PlacementRequest> {
-        let partitions: u32 = self.get("partitions").parse().ok()?;
+    pub fn placement_request(&self) -> Option<PlacementPreviewRequest> {
+        let partitions: u32 = self.field_value("partitions").parse().ok()?;
         let (more, replicas) = match (self.kind, &self.current) {
-            (FormKind::NewTopic, _) => (partitions, self.get("replicas").parse().ok().filter(|count| *count > 0)?),
-            (FormKind::AlterTopic, Some(current)) => (partitions.checked_sub(current.partitions)?, current.replicas),
+            (TopicFormKind::NewTopic, _) => {
+                (partitions, self.field_value("replicas").parse().ok().filter(|count| *count > 0)?)
+            }
+            (TopicFormKind::AlterTopic, Some(current)) => {
+                (partitions.checked_sub(current.partitions)?, current.replicas)
+            }
             _ => return None,
         };
         (more > 0 && partitions <= validation::PARTITIONS_MAX)
-            .then_some(PlacementRequest { partitions: more.min(PREVIEW_MAX), replicas })
+            .then_some(PlacementPreviewRequest { partitions: more.min(PREVIEW_MAX), replicas })
     }
 
     /// The value of a field; empty if the form has no such field.
-    fn get(&self, label: &str) -> &str {
-        self.fields.iter().position(|field| field.label == label).map_or("", |index| self.value(index))
+    fn field_value(&self, label: &str) -> &str {
+        self.fields.iter().position(|field| field.label == label).map_or("", |index| self.value_at(index))
     }
 
-    fn value(&self, index: usize) -> &str {
+    fn value_at(&self, index: usize) -> &str {
         self.fields[index].value()
     }
 
-    fn topic(&self) -> Option<&TopicSummary> {
-        self.topics.iter().find(|topic| *topic.name == *self.value(0))
+    fn selected_topic(&self) -> Option<&TopicSummary> {
+        self.topics.iter().find(|topic| *topic.name == *self.value_at(0))
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let count = self.fields.len();
         let shift = key.modifiers.contains(KeyModifiers::SHIFT);
         match key.code {
-            KeyCode::Esc => return DialogOutcome::close(),
-            KeyCode::Enter => return self.send(),
+            KeyCode::Esc => return DialogResponse::close(),
+            KeyCode::Enter => return self.submit(),
             KeyCode::BackTab => self.focus = (self.focus + count - 1) % count,
             KeyCode::Tab if shift => self.focus = (self.focus + count - 1) % count,
             KeyCode::Tab => self.focus = (self.focus + 1) % count,
@@ -267,40 +277,40 @@ impl TopicForm {
         }
         let on_topic = self.focus == 0 && self.has_topic_field();
         match (&mut self.fields[self.focus].content, key.code) {
-            (FieldValue::Choice(options, index), KeyCode::Up | KeyCode::Left) => {
+            (FormFieldValue::Choice(options, index), KeyCode::Up | KeyCode::Left) => {
                 *index = (*index + options.len() - 1) % options.len();
             }
-            (FieldValue::Choice(options, index), KeyCode::Down | KeyCode::Right | KeyCode::Char(' ')) => {
+            (FormFieldValue::Choice(options, index), KeyCode::Down | KeyCode::Right | KeyCode::Char(' ')) => {
                 *index = (*index + 1) % options.len();
             }
-            (FieldValue::Text(_), KeyCode::Up | KeyCode::Down) if on_topic => {
-                self.next_topic(key.code == KeyCode::Down)
+            (FormFieldValue::Text(_), KeyCode::Up | KeyCode::Down) if on_topic => {
+                self.cycle_topic(key.code == KeyCode::Down)
             }
-            (FieldValue::Text(_), KeyCode::Up) => self.focus = self.focus.saturating_sub(1),
-            (FieldValue::Text(_), KeyCode::Down) => self.focus = (self.focus + 1).min(count - 1),
-            (FieldValue::Text(_), KeyCode::Tab | KeyCode::BackTab) => {}
-            (FieldValue::Text(input), _) => {
+            (FormFieldValue::Text(_), KeyCode::Up) => self.focus = self.focus.saturating_sub(1),
+            (FormFieldValue::Text(_), KeyCode::Down) => self.focus = (self.focus + 1).min(count - 1),
+            (FormFieldValue::Text(_), KeyCode::Tab | KeyCode::BackTab) => {}
+            (FormFieldValue::Text(input), _) => {
                 if edit_input(input, key) && on_topic {
-                    return DialogOutcome::stay_with(Cmd::RequestTopics(String::new()));
+                    return DialogResponse::stay_with(Cmd::RequestTopics(String::new()));
                 }
             }
             // These forms have no such fields.
-            (FieldValue::Choice(..) | FieldValue::Secret(_), _) => {}
+            (FormFieldValue::Choice(..) | FormFieldValue::Secret(_), _) => {}
         }
-        DialogOutcome::stay()
+        DialogResponse::stay()
     }
 
     /// Pasted text goes into the field with the focus; only a value has several lines.
-    pub fn on_paste(&mut self, pasted: &str) -> DialogOutcome {
+    pub fn on_paste(&mut self, pasted: &str) -> DialogResponse {
         let has_lines = self.fields[self.focus].label == "value";
-        if let FieldValue::Text(input) = &mut self.fields[self.focus].content {
-            insert_text(input, &if has_lines { normalize_newlines(pasted) } else { one_line(pasted) });
+        if let FormFieldValue::Text(input) = &mut self.fields[self.focus].content {
+            insert_text(input, &if has_lines { normalize_newlines(pasted) } else { join_lines(pasted) });
         }
-        DialogOutcome::stay()
+        DialogResponse::stay()
     }
 
-    fn next_topic(&mut self, forward: bool) {
-        let now = self.topics.iter().position(|topic| *topic.name == *self.value(0));
+    fn cycle_topic(&mut self, forward: bool) {
+        let now = self.topics.iter().position(|topic| *topic.name == *self.value_at(0));
         let count = self.topics.len();
         if count == 0 {
             return;
@@ -310,53 +320,53 @@ impl TopicForm {
             (Some(index), true) => (index + 1) % count,
             (Some(index), false) => (index + count - 1) % count,
         };
-        self.fields[0].content = FieldValue::Text(Input::new(self.topics[next].name.to_string()));
+        self.fields[0].content = FormFieldValue::Text(Input::new(self.topics[next].name.to_string()));
     }
 
-    fn send(&mut self) -> DialogOutcome {
-        if let Some(index) = self.first_invalid() {
+    fn submit(&mut self) -> DialogResponse {
+        if let Some(index) = self.first_invalid_field() {
             self.focus = index;
-            return DialogOutcome::stay();
+            return DialogResponse::stay();
         }
         match self.kind {
-            FormKind::Produce => {
+            TopicFormKind::Produce => {
                 self.sent += 1;
-                let cmd = Cmd::Produce(self.draft());
+                let cmd = Cmd::Produce(self.build_draft());
                 // Sending one record again closes the form; otherwise the user can produce more.
-                if self.resend.is_some() { DialogOutcome::close_with(cmd) } else { DialogOutcome::stay_with(cmd) }
+                if self.resend.is_some() { DialogResponse::close_with(cmd) } else { DialogResponse::stay_with(cmd) }
             }
-            FormKind::Consume => {
-                let from = match self.get("from") {
+            TopicFormKind::Consume => {
+                let from = match self.field_value("from") {
                     choice if choice == FROM[1] => TailStart::Start,
                     choice if choice == FROM[2] => TailStart::End,
                     _ => TailStart::Last(20),
                 };
-                DialogOutcome::close_with(Cmd::OpenTail(self.value(0).to_string(), from))
+                DialogResponse::close_with(Cmd::OpenTail(self.value_at(0).to_string(), from))
             }
-            FormKind::NewTopic | FormKind::AlterTopic => {
+            TopicFormKind::NewTopic | TopicFormKind::AlterTopic => {
                 let cmds: Vec<Cmd> = self.command_lines().into_iter().map(Cmd::Run).collect();
-                DialogOutcome { close: !cmds.is_empty(), cmds }
+                DialogResponse { close: !cmds.is_empty(), cmds }
             }
         }
     }
 
-    fn draft(&self) -> ProduceDraft {
+    fn build_draft(&self) -> ProduceFormInput {
         // A field that was not edited is sent unchanged, with its blanks.
-        let part = |label: &str, before: fn(&ProduceDraft) -> &Option<String>| {
-            let typed = self.get(label);
+        let part = |label: &str, before: fn(&ProduceFormInput) -> &Option<String>| {
+            let typed = self.field_value(label);
             match self.resend.as_ref().map(before) {
                 Some(before) if before.as_deref().unwrap_or_default().trim() == typed => before.clone(),
                 _ => (!typed.is_empty()).then(|| typed.to_string()),
             }
         };
-        ProduceDraft {
-            topic: self.get("topic").to_string(),
+        ProduceFormInput {
+            topic: self.field_value("topic").to_string(),
             key: part("key", |draft| &draft.key),
             value: part("value", |draft| &draft.value),
-            partition: self.get("partition").parse().ok(),
-            headers: self.headers(),
-            count: self.get("times").parse().unwrap_or(1),
-            acks: match self.get("acks") {
+            partition: self.field_value("partition").parse().ok(),
+            headers: self.parse_headers(),
+            count: self.field_value("times").parse().unwrap_or(1),
+            acks: match self.field_value("acks") {
                 "0" => Acks::None,
                 "1" => Acks::Leader,
                 _ => Acks::All,
@@ -364,8 +374,8 @@ impl TopicForm {
         }
     }
 
-    fn headers(&self) -> Vec<(String, String)> {
-        let typed = self.get("headers");
+    fn parse_headers(&self) -> Vec<(String, String)> {
+        let typed = self.field_value("headers");
         let joined = |headers: &[(String, String)]| {
             headers.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
         };
@@ -379,8 +389,8 @@ impl TopicForm {
     }
 
     /// The new and changed settings, as `KEY=VALUE`.
-    fn settings(&self) -> Vec<String> {
-        let before = |of: fn(&TopicState) -> &str| self.current.as_ref().map_or("", of).to_owned();
+    fn changed_configs(&self) -> Vec<String> {
+        let before = |of: fn(&CurrentTopicConfig) -> &str| self.current.as_ref().map_or("", of).to_owned();
         let default_cleanup =
             if self.current.is_some() { before(|current| &current.cleanup) } else { "delete".to_owned() };
         let mut settings = Vec::new();
@@ -389,52 +399,54 @@ impl TopicForm {
                 settings.push(format!("{key}={value}"));
             }
         };
-        add(MIN_ISR, self.get(MIN_ISR), &before(|current| &current.min_isr));
-        add(POLICY, self.get(POLICY), &default_cleanup);
-        let retention = self.get(RETENTION);
+        add(MIN_ISR, self.field_value(MIN_ISR), &before(|current| &current.min_isr));
+        add(POLICY, self.field_value(POLICY), &default_cleanup);
+        let retention = self.field_value(RETENTION);
         if retention != before(|current| &current.retention) {
-            add(RETENTION, &validation::retention_ms(retention).unwrap_or_default(), "");
+            add(RETENTION, &validation::parse_retention_ms(retention).unwrap_or_default(), "");
         }
         // A setting that the form only showed is not sent.
-        let typed = self.get("settings").split_whitespace().filter(|setting| *setting != self.initial_setting);
+        let typed = self.field_value("settings").split_whitespace().filter(|setting| *setting != self.initial_setting);
         settings.extend(typed.map(str::to_owned));
         settings
     }
 
     /// The settings that return to the cluster's defaults: the fields that the user has emptied.
-    fn reset_settings(&self) -> Vec<&'static str> {
+    fn configs_to_delete(&self) -> Vec<&'static str> {
         let Some(current) = &self.current else { return Vec::new() };
         let of_fields = [(MIN_ISR, &current.min_isr), (RETENTION, &current.retention)];
         // A field that was empty at first had an unknown value.
-        let emptied = of_fields.into_iter().filter(|(key, before)| !before.is_empty() && self.get(key).is_empty());
+        let emptied =
+            of_fields.into_iter().filter(|(key, before)| !before.is_empty() && self.field_value(key).is_empty());
         emptied.map(|(key, _)| key).collect()
     }
 
     /// The new number of partitions, if it changes.
-    fn more_partitions(&self) -> Option<u32> {
+    fn new_partition_count(&self) -> Option<u32> {
         let before = self.current.as_ref()?.partitions;
-        self.get("partitions").parse().ok().filter(|count| *count > before)
+        self.field_value("partitions").parse().ok().filter(|count| *count > before)
     }
 
     /// The commands of a topic's form; none without changes.
     fn command_lines(&self) -> Vec<String> {
         let mut line = match &self.current {
             None => {
-                let (name, partitions, replicas) = (self.get("name"), self.get("partitions"), self.get("replicas"));
+                let (name, partitions, replicas) =
+                    (self.field_value("name"), self.field_value("partitions"), self.field_value("replicas"));
                 format!("topic create {name} --partitions {partitions} --replicas {replicas}")
             }
             Some(current) => format!("topic alter {}", current.name),
         };
-        let more = self.more_partitions();
+        let more = self.new_partition_count();
         if let Some(count) = more {
             line.push_str(&format!(" --partitions {count}"));
         }
-        let settings = self.settings();
+        let settings = self.changed_configs();
         for setting in &settings {
             line.push_str(&format!(" --config {setting}"));
         }
         let has_changes = self.current.is_none() || more.is_some() || !settings.is_empty();
-        let reset_settings = self.reset_settings().join(" --delete ");
+        let reset_settings = self.configs_to_delete().join(" --delete ");
         let current = self.current.as_ref().filter(|_| !reset_settings.is_empty());
         let reset_line =
             current.map(|current| format!("config alter topic {} --delete {reset_settings}", current.name));
@@ -448,18 +460,18 @@ impl TopicForm {
             return Vec::new();
         }
         let server = &self.bootstrap;
-        let topic = if self.value(0).is_empty() { "NAME" } else { self.value(0) };
+        let topic = if self.value_at(0).is_empty() { "NAME" } else { self.value_at(0) };
         match (self.kind, &self.current) {
-            (FormKind::Produce, _) => vec![format!(
+            (TopicFormKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
-                self.get("acks")
+                self.field_value("acks")
             )],
-            (FormKind::Consume, _) => vec![format!(
+            (TopicFormKind::Consume, _) => vec![format!(
                 "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{}",
-                if self.get("from") == FROM[1] { " --from-beginning" } else { "" }
+                if self.field_value("from") == FROM[1] { " --from-beginning" } else { "" }
             )],
-            (FormKind::AlterTopic, Some(current)) => {
-                let topics = self.more_partitions().map(|count| {
+            (TopicFormKind::AlterTopic, Some(current)) => {
+                let topics = self.new_partition_count().map(|count| {
                     format!(
                         "kafka-topics.sh --bootstrap-server {server} --alter --topic {} --partitions {count}",
                         current.name
@@ -469,21 +481,21 @@ impl TopicForm {
                     "" => String::new(),
                     settings => format!(" --{name}-config {settings}"),
                 };
-                let changes =
-                    option("add", self.settings().join(",")) + &option("delete", self.reset_settings().join(","));
+                let changes = option("add", self.changed_configs().join(","))
+                    + &option("delete", self.configs_to_delete().join(","));
                 let configs = (!changes.is_empty()).then(|| {
                     format!("kafka-configs.sh --bootstrap-server {server} --alter --topic {}{changes}", current.name)
                 });
                 topics.into_iter().chain(configs).collect()
             }
-            (FormKind::NewTopic | FormKind::AlterTopic, _) => {
+            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => {
                 let mut line = format!(
                     "kafka-topics.sh --bootstrap-server {server} --create --topic {topic} \
                      --partitions {} --replication-factor {}",
-                    self.get("partitions"),
-                    self.get("replicas")
+                    self.field_value("partitions"),
+                    self.field_value("replicas")
                 );
-                for setting in self.settings() {
+                for setting in self.changed_configs() {
                     line.push_str(&format!(" --config {setting}"));
                 }
                 vec![line]
@@ -498,15 +510,15 @@ mod tests {
     use crate::msg::TOPICS_MAX;
     use crate::overlays::fields::FieldValidation;
 
-    fn press(form: &mut TopicForm, code: KeyCode) -> DialogOutcome {
+    fn press(form: &mut TopicForm, code: KeyCode) -> DialogResponse {
         form.on_key(&KeyEvent::new(code, KeyModifiers::NONE))
     }
 
     #[test]
     fn an_invalid_form_is_not_sent_and_the_focus_goes_to_the_field() {
-        let mut form = TopicForm::new(FormKind::NewTopic, "", &ClusterView::default());
+        let mut form = TopicForm::new(TopicFormKind::NewTopic, "", &ClusterView::default());
         form.focus = 2;
-        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::stay());
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::stay());
         assert_eq!(form.focus, 0);
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
@@ -517,22 +529,22 @@ mod tests {
 
     #[test]
     fn a_new_topic_is_a_line_of_the_command_language() {
-        let mut form = TopicForm::new(FormKind::NewTopic, "orders", &ClusterView::default());
+        let mut form = TopicForm::new(TopicFormKind::NewTopic, "orders", &ClusterView::default());
         form.brokers = 3;
         form.fields[2] = FormField::text("replicas", "3", "");
         form.fields[3] = FormField::text(MIN_ISR, "2", "");
         let line = "topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2";
-        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::close_with(Cmd::Run(line.into())));
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(line.into())));
         form.fields[5] = FormField::text(RETENTION, "1h 30m", "");
         form.fields[6] = FormField::text("settings", "segment.bytes=1048576", "");
         let line = format!("{line} --config retention.ms=5400000 --config segment.bytes=1048576");
-        assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::close_with(Cmd::Run(line.clone())));
+        assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(line.clone())));
         assert!(line.parse::<kafkarium_command::Command>().is_ok());
     }
 
     fn submit_values(form: &mut TopicForm, values: [&str; 4]) -> Option<String> {
         for (index, value) in [0, 1, 3, 4].into_iter().zip(values) {
-            form.fields[index].content = FieldValue::Text(Input::new(value.to_owned()));
+            form.fields[index].content = FormFieldValue::Text(Input::new(value.to_owned()));
         }
         match press(form, KeyCode::Enter).cmds.pop() {
             Some(Cmd::Run(line)) => Some(line),
@@ -545,9 +557,9 @@ mod tests {
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
         let mut form = TopicForm::with_state(
-            FormKind::AlterTopic,
+            TopicFormKind::AlterTopic,
             "",
-            Some(TopicState {
+            Some(CurrentTopicConfig {
                 name: "orders".into(),
                 partitions: 6,
                 replicas: 3,
@@ -572,7 +584,7 @@ mod tests {
 
     #[test]
     fn an_unknown_topic_is_invalid_only_if_the_topic_list_is_complete() {
-        let mut form = TopicForm::new(FormKind::Consume, "zebra", &ClusterView::default());
+        let mut form = TopicForm::new(TopicFormKind::Consume, "zebra", &ClusterView::default());
         let summaries = |count: usize| -> Vec<TopicSummary> {
             let name = |number| format!("topic-{number}").into();
             let topic = |number| TopicSummary { name: name(number), partitions: 1, replicas: 1, internal: false };
@@ -595,23 +607,26 @@ mod tests {
             ..DisplayRecord::default()
         };
         let mut form = TopicForm::resend("orders", &record, &ClusterView::default());
-        let draft = form.draft();
+        let draft = form.build_draft();
         assert_eq!((draft.key, draft.value, draft.headers), (record.key.clone(), record.value.clone(), record.headers));
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
-        assert_ne!(form.draft().value, record.value, "what is typed counts");
+        assert_ne!(form.build_draft().value, record.value, "what is typed counts");
         let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
-        assert_eq!(TopicForm::resend("orders", &tombstone, &ClusterView::default()).draft().value, None);
+        assert_eq!(TopicForm::resend("orders", &tombstone, &ClusterView::default()).build_draft().value, None);
         let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
-        assert_eq!(TopicForm::resend("orders", &empty, &ClusterView::default()).draft().value, Some(String::new()));
+        assert_eq!(
+            TopicForm::resend("orders", &empty, &ClusterView::default()).build_draft().value,
+            Some(String::new())
+        );
     }
 
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
-        let mut form = TopicForm::new(FormKind::Produce, "orders", &ClusterView::default());
+        let mut form = TopicForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
         assert!(matches!(form.validate(2), FieldValidation::Invalid(_)));
         form.fields[1] = FormField::text("key", "k", "");
         assert!(matches!(form.validate(2), FieldValidation::Warning(_)));
-        assert_eq!(form.draft().value, None);
+        assert_eq!(form.build_draft().value, None);
     }
 }

@@ -5,21 +5,21 @@
 //!
 //! Not here: errors that only the cluster can know, such as quotas.
 
-use super::{FOREVER, FormKind, MIN_ISR, RETENTION, TopicForm};
+use super::{FOREVER, MIN_ISR, RETENTION, TopicForm, TopicFormKind};
 use crate::msg::TOPICS_MAX;
-use crate::numbers::format_long_span;
+use crate::numbers::format_long_duration;
 use crate::overlays::fields::FieldValidation;
 use kafkarium_client::metadata::partition_for_key;
-use kafkarium_command::ProduceDraft;
-use kafkarium_command::values::{Setting, parse_duration};
+use kafkarium_command::ProduceFormInput;
+use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
 
-/// The most partitions a form asks for.
+/// The most partitions that a form accepts.
 pub(super) const PARTITIONS_MAX: u32 = 10_000;
 
 /// A retention as the value of `retention.ms`; `None` if it is invalid.
-pub(super) fn retention_ms(text: &str) -> Option<String> {
+pub(super) fn parse_retention_ms(text: &str) -> Option<String> {
     if text == FOREVER {
         return Some("-1".to_owned());
     }
@@ -29,34 +29,35 @@ pub(super) fn retention_ms(text: &str) -> Option<String> {
     i64::try_from(ms).ok().map(|ms| ms.to_string())
 }
 
-fn validate_number(value: &str, least: u64, most: u64) -> FieldValidation {
+fn validate_number(value: &str, min: u64, max: u64) -> FieldValidation {
     match value.parse::<u64>() {
-        Ok(number) if (least..=most).contains(&number) => FieldValidation::Valid,
-        _ => FieldValidation::Invalid(format!("a number from {least} to {most}")),
+        Ok(number) if (min..=max).contains(&number) => FieldValidation::Valid,
+        _ => FieldValidation::Invalid(format!("a number from {min} to {max}")),
     }
 }
 
 impl TopicForm {
     /// Validates the field at `index`.
     pub fn validate(&self, index: usize) -> FieldValidation {
-        let value = self.value(index);
+        let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
-            (FormKind::NewTopic, "name") => self.validate_name(value),
+            (TopicFormKind::NewTopic, "name") => self.validate_name(value),
             (_, "topic") => self.validate_topic(value),
             (_, "partitions") => self.validate_partitions(value),
             (_, "replicas") => self.validate_replicas(value),
             (_, MIN_ISR) if value.is_empty() => FieldValidation::Valid,
             (_, MIN_ISR) => self.validate_min_isr(value),
             (_, RETENTION) if value.is_empty() => FieldValidation::Valid,
-            (_, RETENTION) => match retention_ms(value) {
+            (_, RETENTION) => match parse_retention_ms(value) {
                 Some(ms) if ms == "0" => FieldValidation::Invalid("at least 1ms".into()),
-                Some(ms) => FieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_span)),
+                Some(ms) => FieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
                 None => FieldValidation::Invalid("90m, 7d, 1h 30m or forever".into()),
             },
             (_, "settings") => validate_settings(value),
             (_, "partition") if value.is_empty() => FieldValidation::Valid,
             (_, "partition") => {
-                let count = self.topic().map_or(u64::from(PARTITIONS_MAX), |topic| u64::from(topic.partitions));
+                let count =
+                    self.selected_topic().map_or(u64::from(PARTITIONS_MAX), |topic| u64::from(topic.partitions));
                 match validate_number(value, 0, count.saturating_sub(1)) {
                     FieldValidation::Invalid(_) => {
                         FieldValidation::Invalid(format!("0 to {}", count.saturating_sub(1)))
@@ -78,8 +79,8 @@ impl TopicForm {
 
     /// The partition for the key.
     fn validate_key(&self, key: &str) -> FieldValidation {
-        let by_hand = !self.get("partition").is_empty();
-        match self.topic().and_then(|topic| i32::try_from(topic.partitions).ok()) {
+        let by_hand = !self.field_value("partition").is_empty();
+        match self.selected_topic().and_then(|topic| i32::try_from(topic.partitions).ok()) {
             Some(count) if !key.is_empty() && !by_hand && count > 0 => {
                 FieldValidation::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
             }
@@ -88,7 +89,7 @@ impl TopicForm {
     }
 
     fn validate_value(&self, value: &str) -> FieldValidation {
-        let is_unchanged = |resend: &ProduceDraft| resend.value.as_deref() == Some(value);
+        let is_unchanged = |resend: &ProduceFormInput| resend.value.as_deref() == Some(value);
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
             FieldValidation::Info("empty, as it was".into())
         } else if value.is_empty() && self.draft_has_no_key() {
@@ -108,7 +109,7 @@ impl TopicForm {
     }
 
     fn draft_has_no_key(&self) -> bool {
-        self.get("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
+        self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
     }
 
     fn validate_name(&self, name: &str) -> FieldValidation {
@@ -129,7 +130,7 @@ impl TopicForm {
     fn validate_topic(&self, name: &str) -> FieldValidation {
         if name.is_empty() {
             FieldValidation::Invalid("needs a topic".into())
-        } else if self.topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
+        } else if self.selected_topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
             // The list is incomplete, so the cluster has to check the name.
             FieldValidation::Valid
         } else {
@@ -158,8 +159,8 @@ impl TopicForm {
             (_, Ok(1)) if self.brokers > 1 => {
                 FieldValidation::Warning("no other replica: a dead broker stops it".into())
             }
-            (_, Ok(count)) if count > self.alive => {
-                FieldValidation::Warning(format!("{} alive: under-replicated at first", self.alive))
+            (_, Ok(count)) if count > self.alive_brokers => {
+                FieldValidation::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
             }
             (validation, _) => validation,
         }
@@ -167,7 +168,7 @@ impl TopicForm {
 
     fn validate_min_isr(&self, value: &str) -> FieldValidation {
         let of_subject = self.current.as_ref().map(|subject| u64::from(subject.replicas));
-        let replicas = of_subject.or_else(|| self.get("replicas").parse().ok()).unwrap_or(1);
+        let replicas = of_subject.or_else(|| self.field_value("replicas").parse().ok()).unwrap_or(1);
         let under_replicated = self.current.as_ref().map_or(0, |subject| subject.under_replicated);
         match validate_number(value, 1, replicas) {
             FieldValidation::Invalid(_) => FieldValidation::Invalid(format!("1 to {replicas}, its replicas")),
@@ -182,7 +183,7 @@ impl TopicForm {
     }
 
     /// The first invalid field.
-    pub(super) fn first_invalid(&self) -> Option<usize> {
+    pub(super) fn first_invalid_field(&self) -> Option<usize> {
         (0..self.fields.len()).find(|&index| matches!(self.validate(index), FieldValidation::Invalid(_)))
     }
 }
@@ -191,7 +192,7 @@ impl TopicForm {
 fn validate_settings(text: &str) -> FieldValidation {
     let mut validation = FieldValidation::Valid;
     for word in text.split_whitespace() {
-        let Ok(Setting { key, value }) = word.parse() else {
+        let Ok(KeyValueArg { key, value }) = word.parse() else {
             return FieldValidation::Invalid(format!("{word}: write KEY=VALUE"));
         };
         let Some(def) = config_table::find(ConfigScope::Topic, &key) else {

@@ -4,41 +4,41 @@
 //!
 //! Not here: the validation (`validation`), and the placement, which the cluster plans.
 
-use super::{FormKind, TopicForm};
+use super::{TopicForm, TopicFormKind};
 use crate::glyphs;
 use crate::overlays::draw_dialog;
 use crate::pen::{Pen, styled, width, wrap};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, PlacementView};
+use kafkarium_observer::view::{ClusterView, PlacementPreview};
 use ratatui::layout::Rect;
 
 /// Cells for a field's label at least.
 const LABEL_CELLS: u16 = 14;
 
 /// The width of a field beside its label.
-fn field_cells(area: Rect, label: u16) -> u16 {
+fn field_width(area: Rect, label: u16) -> u16 {
     (area.width * 2 / 5).max(20).min(area.width.saturating_sub(label))
 }
 
 /// The width for the validation message beside a field.
-fn validation_cells(area: Rect, label: u16) -> u16 {
-    area.width.saturating_sub(label + field_cells(area, label) + 1)
+fn validation_width(area: Rect, label: u16) -> u16 {
+    area.width.saturating_sub(label + field_width(area, label) + 1)
 }
 
 impl TopicForm {
     /// Cells for a label: as many as the longest has, and a blank.
-    fn label_cells(&self) -> u16 {
+    fn label_width(&self) -> u16 {
         self.fields.iter().map(|field| width(field.label) + 1).max().unwrap_or(0).max(LABEL_CELLS)
     }
 
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let (title, verb) = match (self.kind, &self.current) {
-            (FormKind::Produce, _) => ("Produce".to_owned(), "send"),
-            (FormKind::Consume, _) => ("Consume".to_owned(), "read"),
-            (FormKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
-            (FormKind::NewTopic | FormKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
+            (TopicFormKind::Produce, _) => ("Produce".to_owned(), "send"),
+            (TopicFormKind::Consume, _) => ("Consume".to_owned(), "read"),
+            (TopicFormKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
+            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
         };
-        let button = match self.first_invalid() {
+        let button = match self.first_invalid_field() {
             Some(index) => format!("{verb} (fix {})", self.fields[index].label),
             None if self.current.is_some() && self.command_lines().is_empty() => {
                 format!("{verb} (nothing changed yet)")
@@ -46,13 +46,14 @@ impl TopicForm {
             None => verb.to_string(),
         };
         let keys = [("↵", button.as_str()), ("Tab", "next field"), ("Esc", "close")];
-        let label_cells = self.label_cells();
+        let label_width = self.label_width();
         let wide = 92.min(area.width.saturating_sub(2));
         let mut kafka_commands = Vec::new();
         for line in self.kafka_commands() {
             kafka_commands.extend(wrap(&line, wide.saturating_sub(LABEL_CELLS)));
         }
-        let placement = view.placement.as_ref().filter(|planned| Some(&planned.request) == self.placement().as_ref());
+        let placement =
+            view.placement.as_ref().filter(|planned| Some(&planned.request) == self.placement_request().as_ref());
         let preview =
             placement.map_or(0, |planned| if planned.rows.is_empty() { 4 } else { planned.rows.len() as u16 + 4 });
         // On a short terminal the fields fit only without blank rows.
@@ -63,9 +64,9 @@ impl TopicForm {
         let y = self.draw_fields(pen, Rect { y: inside.y + gap, height: inside.height.saturating_sub(gap), ..inside });
         let mut y = y + gap;
         let theme = pen.theme;
-        let (help, role) = match self.validate(self.focus).display_parts() {
+        let (help, role) = match self.validate(self.focus).glyph_text_color() {
             // It does not fit beside the field, so it is shown here in full.
-            (glyph, message, role) if pen.width(message) + 2 > validation_cells(inside, label_cells) => {
+            (glyph, message, role) if pen.width(message) + 2 > validation_width(inside, label_width) => {
                 (format!("{glyph} {message}"), role)
             }
             _ => (self.fields[self.focus].help.to_owned(), ColorRole::Dim),
@@ -96,8 +97,8 @@ impl TopicForm {
 
     /// The fields, one a row. Returns the row after them.
     fn draw_fields(&self, pen: &mut Pen<'_>, area: Rect) -> u16 {
-        let label_cells = self.label_cells();
-        let cells = [label_cells, field_cells(area, label_cells)];
+        let label_width = self.label_width();
+        let cells = [label_width, field_width(area, label_width)];
         let mut y = area.y;
         for (index, entry) in self.fields.iter().enumerate() {
             if y >= area.bottom() {
@@ -110,7 +111,7 @@ impl TopicForm {
     }
 
     /// A row for each partition, a column for each broker.
-    fn draw_placement(&self, pen: &mut Pen<'_>, view: &ClusterView, placement: &PlacementView, area: Rect) {
+    fn draw_placement(&self, pen: &mut Pen<'_>, view: &ClusterView, placement: &PlacementPreview, area: Rect) {
         let theme = pen.theme;
         if area.height < 2 {
             return;
@@ -135,8 +136,8 @@ impl TopicForm {
         let first = self.current.as_ref().map_or(0, |subject| subject.partitions);
         let rows = usize::from(area.height - 2);
         let all = match &self.current {
-            Some(_) => self.more_partitions().unwrap_or(0).saturating_sub(first),
-            None => self.get("partitions").parse().unwrap_or(0),
+            Some(_) => self.new_partition_count().unwrap_or(0).saturating_sub(first),
+            None => self.field_value("partitions").parse().unwrap_or(0),
         };
         let fits = if all as usize > rows.min(placement.rows.len()) { rows.saturating_sub(1) } else { rows };
         let mut y = area.y + 2;

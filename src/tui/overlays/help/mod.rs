@@ -4,15 +4,15 @@
 //! Invariants: nothing is cut at 80 columns or more. A list has as many columns as its longest entry allows. The help
 //! shows how much more there is, and whether a search finds nothing.
 
-pub mod sheets;
+pub mod pages;
 mod terms;
 
 use super::{DialogContext, draw_dialog, draw_input, scroll_for_key};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
-use crate::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
+use crate::keymap::{HelpSection, KEYMAP, KeyBinding, find_binding};
 use crate::model::Model;
-use crate::msg::DialogOutcome;
+use crate::msg::DialogResponse;
 use crate::pen::{Pen, StyledText, styled, width, wrap};
 use crate::screens::{Screen, ScreenSpec};
 use crate::search::{lesson_matches, matches_search};
@@ -29,7 +29,7 @@ use tui_input::Input;
 /// The state of the help.
 #[derive(Debug, Clone)]
 pub struct HelpDialog {
-    sheet: &'static ScreenSpec,
+    spec: &'static ScreenSpec,
     /// The terms that the open lesson has used.
     terms: Vec<&'static GlossaryTerm>,
     commands: Arc<[CommandDoc]>,
@@ -59,7 +59,7 @@ const GLYPH_LEGEND: &[(&str, ColorRole, &str)] = &[
 ];
 
 /// A row of a list: a key or a glyph, and what it means.
-type HelpEntry = ((String, Style), &'static str);
+type HelpListRow = ((String, Style), &'static str);
 
 impl HelpDialog {
     /// The help of the open screen.
@@ -67,30 +67,30 @@ impl HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
         let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
-        HelpDialog { sheet: model.spec(), terms, commands, search: Input::default(), scroll: 0 }
+        HelpDialog { spec: model.spec(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
-    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
-        let (cells, visible_rows) = self.page_size(context.body());
+    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
+        let (cells, visible_rows) = self.page_size(context.body_area());
         let lines = self.lines(context.theme, context.view, cells).len();
         if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {
             self.scroll = to;
-            return DialogOutcome::stay();
+            return DialogResponse::stay();
         }
         match key.code {
             KeyCode::Esc if !self.search.value().is_empty() => {
                 (self.search, self.scroll) = (Input::default(), 0);
-                DialogOutcome::stay()
+                DialogResponse::stay()
             }
-            KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogOutcome::close(),
-            KeyCode::Char('?' | 'q') if self.search.value().is_empty() => DialogOutcome::close(),
+            KeyCode::Esc | KeyCode::Enter | KeyCode::F(1) => DialogResponse::close(),
+            KeyCode::Char('?' | 'q') if self.search.value().is_empty() => DialogResponse::close(),
             // `/`, which starts a search elsewhere, has no effect here.
-            KeyCode::Char('/') if self.search.value().is_empty() => DialogOutcome::stay(),
+            KeyCode::Char('/') if self.search.value().is_empty() => DialogResponse::stay(),
             _ => {
                 if edit_input(&mut self.search, key) {
                     self.scroll = 0;
                 }
-                DialogOutcome::stay()
+                DialogResponse::stay()
             }
         }
     }
@@ -106,7 +106,7 @@ impl HelpDialog {
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let keys = [("type", "to search"), ("↑ ↓ PgUp PgDn", "scroll"), ("Esc", "close")];
         let (cells, rows) = dialog_size(area);
-        let title = format!("Keys on {}", self.sheet.name);
+        let title = format!("Keys on {}", self.spec.name);
         let inside = draw_dialog(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
         let mut y = inside.y;
         if !self.search.value().is_empty() {
@@ -121,7 +121,12 @@ impl HelpDialog {
         for (y, line) in (y..).zip(&lines[first..first + visible_rows]) {
             pen.styled_text(inside.x, y, inside.width, line);
         }
-        pen.more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
+        pen.draw_more_line(
+            inside.x,
+            inside.bottom().saturating_sub(1),
+            inside.width,
+            lines.len() - visible_rows - first,
+        );
     }
 
     /// All lines, at most `cells` wide.
@@ -129,24 +134,26 @@ impl HelpDialog {
         let typed = self.search.value().trim();
         let key = |shown: &str| (shown.to_owned(), theme.bold(ColorRole::Focus));
         let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
-        let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpEntry> {
-            let matching =
-                sheet.keys.iter().filter(|(need, shown, help)| need.is_met(&view.host) && is_found(shown, help));
+        let of_sheet = |sheet: &ScreenSpec| -> Vec<HelpListRow> {
+            let matching = sheet
+                .keys
+                .help_rows()
+                .filter(|(need, shown, help)| need.is_available(&view.host) && is_found(shown, help));
             matching.map(|(_, shown, help)| (key(shown), help)).collect()
         };
         // The help lists a key that this screen replaces above.
-        let is_replaced = |shown: &str| self.sheet.keys.0.iter().any(|row| row.overrides_shared && row.has_key(shown));
-        let of_group = |group: KeyGroup| -> Vec<HelpEntry> {
-            let rows = KEYMAP.iter().filter(|row| row.group == group && row.need.is_met(&view.host));
+        let is_replaced = |shown: &str| self.spec.keys.0.iter().any(|row| row.is_override && row.has_key(shown));
+        let of_group = |group: HelpSection| -> Vec<HelpListRow> {
+            let rows = KEYMAP.iter().filter(|row| row.group == group && row.requirement.is_available(&view.host));
             // A key that has an effect only on some screens is listed only there.
             let is_bound = |row: &KeyBinding| {
-                row.action.is_some() || row.keys.split(' ').any(|key| find_binding(self.sheet, key).is_some())
+                row.action.is_some() || row.keys.split(' ').any(|key| find_binding(self.spec, key).is_some())
             };
             let rows = rows.filter(|row| is_bound(row) && !is_replaced(row.keys) && is_found(row.keys, row.help));
             rows.map(|row| (key(row.keys), row.help)).collect()
         };
         let mut lines = Vec::new();
-        push_list(&mut lines, theme, self.sheet.name, &of_sheet(self.sheet), cells);
+        push_list(&mut lines, theme, self.spec.name, &of_sheet(self.spec), cells);
         let (title, terms) = match typed {
             "" => ("Terms on this page", self.terms.clone()),
             typed => ("Terms", terms::search(typed)),
@@ -157,7 +164,8 @@ impl HelpDialog {
             let entries = found
                 .map(|lesson| (lesson.title.clone(), format!("You learn {}. :learn {}", lesson.teaches, lesson.name)));
             push_definitions(&mut lines, theme, "Lessons", entries, cells);
-            let found = self.commands.iter().filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.long]));
+            let found =
+                self.commands.iter().filter(|doc| matches_search(typed, &[&doc.name, &doc.summary, &doc.description]));
             push_definitions(
                 &mut lines,
                 theme,
@@ -168,7 +176,7 @@ impl HelpDialog {
         }
         if typed.is_empty() {
             push_heading(&mut lines, theme, "How to read this screen", cells);
-            for paragraph in self.sheet.help {
+            for paragraph in self.spec.help {
                 let rows = wrap(paragraph, cells.min(110)).into_iter();
                 lines.extend(rows.map(|text| vec![styled(text, theme.fg(ColorRole::Text))]));
                 lines.push(Vec::new());
@@ -177,12 +185,12 @@ impl HelpDialog {
                 |&(glyph, role, word): &(&str, ColorRole, &'static str)| ((glyph.to_owned(), theme.fg(role)), word);
             push_list(&mut lines, theme, "What you see", &GLYPH_LEGEND.iter().map(sign).collect::<Vec<_>>(), cells);
         } else {
-            for sheet in sheets::ALL.into_iter().filter(|sheet| sheet.name != self.sheet.name) {
+            for sheet in pages::ALL.into_iter().filter(|sheet| sheet.name != self.spec.name) {
                 push_list(&mut lines, theme, sheet.name, &of_sheet(sheet), cells);
             }
         }
-        push_list(&mut lines, theme, "Everywhere", &of_group(KeyGroup::Everywhere), cells);
-        push_list(&mut lines, theme, "Time", &of_group(KeyGroup::Time), cells);
+        push_list(&mut lines, theme, "Everywhere", &of_group(HelpSection::Everywhere), cells);
+        push_list(&mut lines, theme, "Time", &of_group(HelpSection::Time), cells);
         if lines.is_empty() {
             let text = format!("Nothing here is about “{typed}”: no key, no term, no lesson and no command.");
             lines.extend(wrap(&text, cells).into_iter().map(|row| vec![styled(row, theme.fg(ColorRole::Text))]));
@@ -232,7 +240,13 @@ fn push_heading(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title:
 }
 
 /// A list under its heading, in as many columns as its longest entry leaves room for, read downwards.
-fn push_list(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title: &str, entries: &[HelpEntry], cells: u16) {
+fn push_list(
+    lines: &mut Vec<Vec<StyledText<'static>>>,
+    theme: &Theme,
+    title: &str,
+    entries: &[HelpListRow],
+    cells: u16,
+) {
     if entries.is_empty() {
         return;
     }
@@ -259,13 +273,13 @@ mod tests {
     use super::*;
     use crate::theme::ThemeName;
     use kafkarium_lessons::GLOSSARY;
-    use kafkarium_observer::view::Capabilities;
+    use kafkarium_observer::view::HostCapabilities;
 
     #[test]
     fn a_term_is_found_by_a_part_of_it() {
         let theme = Theme::new(ThemeName::Dark);
         let help = HelpDialog {
-            sheet: sheets::ALL[0],
+            spec: pages::ALL[0],
             terms: Vec::new(),
             commands: [].into(),
             search: Input::from("WATER"),
@@ -280,7 +294,7 @@ mod tests {
     #[test]
     fn no_line_is_cut_at_any_width() {
         let mut view = ClusterView::default();
-        view.host.can = Capabilities {
+        view.host.can = HostCapabilities {
             pause: true,
             slow: true,
             step: true,
@@ -288,17 +302,17 @@ mod tests {
             faults: true,
             demo: true,
             refresh: true,
-            ..Capabilities::default()
+            ..HostCapabilities::default()
         };
         let theme = Theme::new(ThemeName::Dark);
-        for sheet in sheets::ALL {
+        for spec in pages::ALL {
             let terms = GLOSSARY.iter().collect();
-            let help = HelpDialog { sheet, terms, commands: [].into(), search: Input::default(), scroll: 0 };
+            let help = HelpDialog { spec, terms, commands: [].into(), search: Input::default(), scroll: 0 };
             // Inside a dialog on 80, 120 and 160 columns.
             for cells in [74, 114, 132] {
                 for line in help.lines(&theme, &view, cells) {
                     let text: String = line.iter().map(|(text, _)| &text[..]).collect();
-                    assert!(width(text.trim_end()) <= cells, "{} at {cells}: {text}", sheet.name);
+                    assert!(width(text.trim_end()) <= cells, "{} at {cells}: {text}", spec.name);
                 }
             }
         }

@@ -4,18 +4,18 @@
 
 use crate::search::matches_search;
 use kafkarium_lessons::{GLOSSARY, GlossaryTerm};
-use kafkarium_observer::lesson_model::ShownPart;
+use kafkarium_observer::lesson_model::ShownLessonPart;
 use kafkarium_observer::view::LessonView;
 
 /// The terms in the present scene of a lesson, so far.
 pub(super) fn lesson_terms(lesson: &LessonView) -> Vec<&'static GlossaryTerm> {
-    let text = |passage: &ShownPart| match passage {
-        ShownPart::Text(paragraph) => paragraph.text(),
-        ShownPart::Question(question) => {
+    let text = |passage: &ShownLessonPart| match passage {
+        ShownLessonPart::Text(paragraph) => paragraph.text(),
+        ShownLessonPart::Question(question) => {
             question.choices.iter().fold(question.text.clone(), |text, choice| text + "\n" + &choice.text)
         }
-        ShownPart::Scene(title) => title.clone(),
-        ShownPart::Command { .. } => String::new(),
+        ShownLessonPart::LessonScene(title) => title.clone(),
+        ShownLessonPart::Command { .. } => String::new(),
     };
     let text: Vec<String> = lesson.pages.iter().map(|page| text(&page.part)).collect();
     let text = text.join("\n");

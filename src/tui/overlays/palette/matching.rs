@@ -1,12 +1,12 @@
 //! Finds the matches for the text at the `:` prompt: commands by name, screens and lessons by common words.
 //!
 //! Invariants: exact matches come first, then those that begin with the text, and of these the ones that only read.
-//! Similar names come last, marked by their [`MatchRank`], and `↵` does not run them.
+//! Similar names come last, marked by their [`PaletteMatchRank`], and `↵` does not run them.
 
-use super::synonyms::{SYNONYMS, SynonymTarget};
+use super::synonyms::{PaletteAliasTarget, SYNONYMS};
 use crate::keymap;
 use crate::screens::Screen;
-use kafkarium_command::{CommandDoc, Completion, CompletionValue};
+use kafkarium_command::{CommandDoc, CompletionCandidate, LineCompletion};
 use kafkarium_lessons::lessons;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
 use nucleo_matcher::{Config, Matcher, Utf32Str};
@@ -18,7 +18,7 @@ const WORD_MIN: usize = 3;
 
 /// How well an entry matches the typed text, the best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum MatchRank {
+pub(super) enum PaletteMatchRank {
     /// It is the text.
     Exact,
     /// The text is a synonym.
@@ -33,7 +33,7 @@ pub(super) enum MatchRank {
 
 /// The effect of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum MatchTarget {
+pub(super) enum PaletteAction {
     /// The line becomes this.
     Line(String),
     /// A screen opens.
@@ -52,55 +52,55 @@ pub(super) struct PaletteMatch {
     /// Its shortcut.
     pub key: &'static str,
     /// The effect if the user takes it.
-    pub target: MatchTarget,
+    pub target: PaletteAction,
     /// The cluster would refuse it now.
     pub refused: bool,
     /// How well it matches.
-    pub rank: MatchRank,
+    pub rank: PaletteMatchRank,
     /// It changes nothing.
     pub is_read_only: bool,
 }
 
 /// The values for the end of a line.
-pub(super) fn match_values(line: &str, completion: &Completion) -> Vec<PaletteMatch> {
+pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec<PaletteMatch> {
     let Some(head) = line.get(..completion.from.min(line.len())) else { return Vec::new() };
-    let value = |value: &CompletionValue| PaletteMatch {
+    let value = |value: &CompletionCandidate| PaletteMatch {
         text: value.text.clone(),
         highlights: Vec::new(),
         note: value.note.clone(),
         key: "",
-        target: MatchTarget::Line(format!("{head}{}", value.text)),
+        target: PaletteAction::Line(format!("{head}{}", value.text)),
         refused: value.is_rejected,
-        rank: MatchRank::Prefix,
+        rank: PaletteMatchRank::Prefix,
         is_read_only: false,
     };
     completion.values.iter().map(value).collect()
 }
 
-fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: MatchRank) -> PaletteMatch {
+fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> PaletteMatch {
     PaletteMatch {
         text: doc.name.clone(),
         highlights,
         note: doc.summary.clone(),
         key: keymap::key_for_command(&doc.name).unwrap_or(""),
-        target: MatchTarget::Line(if doc.arguments.is_empty() { doc.name.clone() } else { format!("{} ", doc.name) }),
+        target: PaletteAction::Line(if doc.arguments.is_empty() { doc.name.clone() } else { format!("{} ", doc.name) }),
         refused: false,
         rank,
         is_read_only: doc.is_read_only,
     }
 }
 
-fn synonym_match(word: &str, synonym: SynonymTarget, rank: MatchRank) -> PaletteMatch {
+fn synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> PaletteMatch {
     let (key, note, target) = match synonym {
-        SynonymTarget::Screen(screen) => {
+        PaletteAliasTarget::Screen(screen) => {
             let tab = screen.spec().tab;
-            (screen.digit(), format!("{}: {}", screen.name(), tab.help), MatchTarget::Screen(screen))
+            (screen.tab_key(), format!("{}: {}", screen.name(), tab.help), PaletteAction::Screen(screen))
         }
-        SynonymTarget::Lesson(name) => {
-            let title = lessons().iter().find(|demo| demo.name == name).map_or("", |demo| demo.title.as_str());
-            ("", format!("lesson: {title}"), MatchTarget::Line(format!("learn {name}")))
+        PaletteAliasTarget::Lesson(name) => {
+            let title = lessons().iter().find(|lesson| lesson.name == name).map_or("", |lesson| lesson.title.as_str());
+            ("", format!("lesson: {title}"), PaletteAction::Line(format!("learn {name}")))
         }
-        SynonymTarget::Line(line) => ("", format!(":{line}"), MatchTarget::Line(line.to_owned())),
+        PaletteAliasTarget::Line(line) => ("", format!(":{line}"), PaletteAction::Line(line.to_owned())),
     };
     PaletteMatch {
         text: word.to_owned(),
@@ -115,21 +115,21 @@ fn synonym_match(word: &str, synonym: SynonymTarget, rank: MatchRank) -> Palette
 }
 
 /// How well a command's name matches; `None`: it is at most similar.
-fn rank(name: &str, typed: &str, is_ended: bool) -> Option<MatchRank> {
+fn rank(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMatchRank> {
     match name.strip_prefix(typed) {
-        Some("") => return Some(MatchRank::Exact),
+        Some("") => return Some(PaletteMatchRank::Exact),
         // `broker ` is a complete word, and not the beginning of `brokers`.
-        Some(rest) if !is_ended || rest.starts_with(' ') => return Some(MatchRank::Prefix),
+        Some(rest) if !is_ended || rest.starts_with(' ') => return Some(PaletteMatchRank::Prefix),
         _ => {}
     }
-    name.split(' ').skip(1).any(|word| word.starts_with(typed)).then_some(MatchRank::WordPrefix)
+    name.split(' ').skip(1).any(|word| word.starts_with(typed)).then_some(PaletteMatchRank::WordPrefix)
 }
 
 /// The commands, screens and lessons for a text; all commands for none.
 pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMatch> {
     let typed = line.trim();
     if typed.is_empty() {
-        return commands.iter().map(|doc| command_match(doc, Vec::new(), MatchRank::Fuzzy)).collect();
+        return commands.iter().map(|doc| command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)).collect();
     }
     // No command has such a long name, and the comparison would be slow.
     if typed.len() > NAME_MAX {
@@ -148,24 +148,27 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
         letters.sort();
         match (rank(&doc.name, &lower, is_ended), score) {
             (Some(rank), _) => found.push((score.unwrap_or(0), command_match(doc, letters, rank))),
-            (None, Some(score)) => found.push((score + 1_000, command_match(doc, letters, MatchRank::Fuzzy))),
+            (None, Some(score)) => found.push((score + 1_000, command_match(doc, letters, PaletteMatchRank::Fuzzy))),
             (None, None) if doc.summary.to_lowercase().contains(&lower) => {
-                found.push((0, command_match(doc, Vec::new(), MatchRank::Fuzzy)));
+                found.push((0, command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)));
             }
             (None, None) => {}
         }
     }
     for (word, synonym) in SYNONYMS {
         if *word == lower {
-            found.push((0, synonym_match(word, *synonym, MatchRank::Synonym)));
+            found.push((0, synonym_match(word, *synonym, PaletteMatchRank::Synonym)));
         } else if lower.len() >= WORD_MIN && word.starts_with(&lower) {
-            found.push((0, synonym_match(word, *synonym, MatchRank::WordPrefix)));
+            found.push((0, synonym_match(word, *synonym, PaletteMatchRank::WordPrefix)));
         }
     }
     found.sort_by(|(a, left), (b, right)| {
         let order = left.rank.cmp(&right.rank);
-        let order =
-            if left.rank == MatchRank::Fuzzy { order } else { order.then(right.is_read_only.cmp(&left.is_read_only)) };
+        let order = if left.rank == PaletteMatchRank::Fuzzy {
+            order
+        } else {
+            order.then(right.is_read_only.cmp(&left.is_read_only))
+        };
         order.then(b.cmp(a)).then_with(|| left.text.len().cmp(&right.text.len()))
     });
     found.into_iter().map(|(_, found)| found).collect()
@@ -173,7 +176,8 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
 
 /// The common beginning of the names that begin with the text: `broker ` for `bro`.
 pub(super) fn common_prefix(found: &[PaletteMatch]) -> String {
-    let mut names = found.iter().filter(|found| found.rank == MatchRank::Prefix).map(|found| found.text.as_str());
+    let mut names =
+        found.iter().filter(|found| found.rank == PaletteMatchRank::Prefix).map(|found| found.text.as_str());
     let Some(first) = names.next() else { return String::new() };
     let shared = |left: usize, name: &str| {
         let same = first[..left].char_indices().zip(name.chars()).find(|((_, a), b)| a != b);

@@ -16,25 +16,25 @@
 mod matching;
 mod synonyms;
 
-use self::matching::{MatchRank, MatchTarget, PaletteMatch};
+use self::matching::{PaletteAction, PaletteMatch, PaletteMatchRank};
 use super::{draw_dialog, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::model::Model;
-use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::msg::{Cmd, CommandPreview, DialogResponse};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::text_input::{edit_input, insert_text};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::{commands, glyphs, numbers};
-use kafkarium_command::{CommandDoc, Completion, ParseError, parse_line};
-use kafkarium_observer::view::{ClusterView, Severity};
+use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
+use kafkarium_observer::view::{ClusterView, EffectSeverity};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
 
 /// The state of the palette.
 #[derive(Debug, Clone)]
-pub struct Palette {
+pub struct CommandPalette {
     input: Input,
     /// The line without secrets.
     masked_line: String,
@@ -46,16 +46,16 @@ pub struct Palette {
     is_chosen: bool,
     /// Why the line is not a complete command; `None`: it is one.
     parse_error: Option<String>,
-    completion: Completion,
-    forecast: Option<CommandForecast>,
+    completion: LineCompletion,
+    forecast: Option<CommandPreview>,
     history_index: Option<usize>,
     error: Option<String>,
 }
 
-impl Palette {
+impl CommandPalette {
     /// The palette with `line` typed already.
-    pub fn new(commands: Arc<[CommandDoc]>, history: &[String], line: &str) -> Palette {
-        let mut palette = Palette {
+    pub fn new(commands: Arc<[CommandDoc]>, history: &[String], line: &str) -> CommandPalette {
+        let mut palette = CommandPalette {
             input: Input::new(line.to_string()),
             masked_line: masking::mask_secrets(line),
             commands,
@@ -64,7 +64,7 @@ impl Palette {
             list: ListState::default(),
             is_chosen: false,
             parse_error: parse_error(line),
-            completion: Completion::default(),
+            completion: LineCompletion::default(),
             forecast: None,
             history_index: None,
             error: None,
@@ -79,34 +79,34 @@ impl Palette {
     }
 
     /// The command at the beginning of the line: the longest that matches.
-    fn command(&self) -> Option<&CommandDoc> {
+    fn typed_command(&self) -> Option<&CommandDoc> {
         let line = self.line().trim_start();
         let starts = |name: &str| line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
         self.commands.iter().filter(|doc| starts(&doc.name)).max_by_key(|doc| doc.name.len())
     }
 
     /// Whether the user has typed a command and continues with its arguments.
-    fn in_arguments(&self) -> bool {
-        self.command().is_some_and(|doc| self.line().trim_start().len() > doc.name.len())
+    fn is_typing_args(&self) -> bool {
+        self.typed_command().is_some_and(|doc| self.line().trim_start().len() > doc.name.len())
     }
 
     /// The help at the right: that of the typed command, or of the highlighted one.
-    fn shown_doc(&self) -> Option<&CommandDoc> {
-        if self.in_arguments() {
-            return self.command();
+    fn shown_command_help(&self) -> Option<&CommandDoc> {
+        if self.is_typing_args() {
+            return self.typed_command();
         }
         let name = &self.matches.get(self.list.index)?.text;
         self.commands.iter().find(|doc| doc.name == *name)
     }
 
     /// Requests the completion and the effect of the new line.
-    pub fn requests(&self) -> Vec<Cmd> {
+    pub fn pending_requests(&self) -> Vec<Cmd> {
         let line = self.line().trim_start().to_string();
         vec![Cmd::Complete(line.clone()), Cmd::RequestForecast(line)]
     }
 
     /// Takes the values for the end of the line.
-    pub fn completion(&mut self, line: &str, completion: Completion) {
+    pub fn completion(&mut self, line: &str, completion: LineCompletion) {
         if line == self.line().trim_start() {
             self.completion = commands::complete(line).unwrap_or(completion);
             self.update_matches();
@@ -114,7 +114,7 @@ impl Palette {
     }
 
     /// Takes the effect of the line.
-    pub fn forecast(&mut self, forecast: CommandForecast) {
+    pub fn forecast(&mut self, forecast: CommandPreview) {
         if forecast.line == self.line().trim_start() {
             self.forecast = Some(forecast);
         }
@@ -127,19 +127,19 @@ impl Palette {
 
     fn update_matches(&mut self) {
         let line = self.line().trim_start();
-        self.matches = match self.in_arguments() {
-            true => matching::match_values(line, &self.completion),
+        self.matches = match self.is_typing_args() {
+            true => matching::completion_matches(line, &self.completion),
             false => matching::match_names(&self.commands, line),
         };
         self.list.index = self.list.index.min(self.matches.len().saturating_sub(1));
     }
 
-    fn set_line(&mut self, line: String) -> DialogOutcome {
+    fn set_line(&mut self, line: String) -> DialogResponse {
         self.input = Input::new(line);
         self.on_changed()
     }
 
-    fn on_changed(&mut self) -> DialogOutcome {
+    fn on_changed(&mut self) -> DialogResponse {
         self.masked_line = masking::mask_secrets(self.line());
         self.error = None;
         self.forecast = None;
@@ -147,90 +147,92 @@ impl Palette {
         self.parse_error = parse_error(self.line());
         (self.list.index, self.is_chosen) = (0, false);
         self.update_matches();
-        DialogOutcome { close: false, cmds: self.requests() }
+        DialogResponse { close: false, cmds: self.pending_requests() }
     }
 
     /// Copies the highlighted entry into the line, or opens its screen.
-    fn accept_match(&mut self) -> DialogOutcome {
+    fn accept_match(&mut self) -> DialogResponse {
         match self.matches.get(self.list.index).map(|found| found.target.clone()) {
-            Some(MatchTarget::Line(line)) => self.set_line(line),
-            Some(MatchTarget::Screen(screen)) => DialogOutcome::close_with(Cmd::Open(screen)),
-            None => DialogOutcome::stay(),
+            Some(PaletteAction::Line(line)) => self.set_line(line),
+            Some(PaletteAction::Screen(screen)) => DialogResponse::close_with(Cmd::Open(screen)),
+            None => DialogResponse::stay(),
         }
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let control = key.modifiers.contains(KeyModifiers::CONTROL);
         match key.code {
-            KeyCode::Esc => DialogOutcome::close(),
-            KeyCode::Char('c') if control => DialogOutcome::close(),
-            KeyCode::Char('p') if control => self.history_older(),
-            KeyCode::Char('n') if control => self.history_newer(),
+            KeyCode::Esc => DialogResponse::close(),
+            KeyCode::Char('c') if control => DialogResponse::close(),
+            KeyCode::Char('p') if control => self.history_previous(),
+            KeyCode::Char('n') if control => self.history_next(),
             KeyCode::Tab => self.accept_match(),
             KeyCode::Enter => self.on_enter(),
-            KeyCode::Up if self.line().is_empty() && self.list.index == 0 => self.history_older(),
-            KeyCode::Up if self.history_index.is_some() => self.history_older(),
-            KeyCode::Down if self.history_index.is_some() => self.history_newer(),
-            KeyCode::Backspace if self.line().is_empty() => DialogOutcome::close(),
+            KeyCode::Up if self.line().is_empty() && self.list.index == 0 => self.history_previous(),
+            KeyCode::Up if self.history_index.is_some() => self.history_previous(),
+            KeyCode::Down if self.history_index.is_some() => self.history_next(),
+            KeyCode::Backspace if self.line().is_empty() => DialogResponse::close(),
             _ if move_selection(&mut self.list, self.matches.len(), key) => {
                 self.is_chosen = true;
-                DialogOutcome::stay()
+                DialogResponse::stay()
             }
             _ => {
                 self.history_index = None;
-                if edit_input(&mut self.input, key) { self.on_changed() } else { DialogOutcome::stay() }
+                if edit_input(&mut self.input, key) { self.on_changed() } else { DialogResponse::stay() }
             }
         }
     }
 
-    pub fn on_paste(&mut self, text: &str) -> DialogOutcome {
+    pub fn on_paste(&mut self, text: &str) -> DialogResponse {
         insert_text(&mut self.input, text);
         self.on_changed()
     }
 
     /// Runs the line if it is a complete command, else completes it.
-    fn on_enter(&mut self) -> DialogOutcome {
+    fn on_enter(&mut self) -> DialogResponse {
         let line = self.line().trim().to_owned();
         let taken = self.matches.get(self.list.index).map(|found| &found.target);
-        let is_taken = taken == Some(&MatchTarget::Line(line.clone()));
+        let is_taken = taken == Some(&PaletteAction::Line(line.clone()));
         if (self.is_chosen && !is_taken) || self.has_partial_value() {
             return self.accept_match();
         }
         match self.parse_error.clone() {
-            _ if line.is_empty() => DialogOutcome::stay(),
-            None => DialogOutcome::stay_with(Cmd::Run(line)),
+            _ if line.is_empty() => DialogResponse::stay(),
+            None => DialogResponse::stay_with(Cmd::Run(line)),
             Some(_) if self.line().ends_with(' ') && !self.completion.argument.is_empty() => {
                 self.reject(format!("{} is missing: type it, or choose it with ↑ and ↓.", self.completion.argument))
             }
-            Some(reason) if self.in_arguments() => self.reject(reason),
+            Some(reason) if self.is_typing_args() => self.reject(reason),
             // The command is complete, and its arguments follow.
-            Some(_) if self.command().is_some_and(|doc| doc.name == line) => self.set_line(format!("{line} ")),
+            Some(_) if self.typed_command().is_some_and(|doc| doc.name == line) => self.set_line(format!("{line} ")),
             Some(reason) => self.complete(reason),
         }
     }
 
     /// Completes a name: first the common beginning of several names, then the first of them, if it only reads.
-    fn complete(&mut self, reason: String) -> DialogOutcome {
+    fn complete(&mut self, reason: String) -> DialogResponse {
         let Some(first) = self.matches.first() else { return self.reject(reason) };
         let of_rank = self.matches.iter().filter(|found| found.rank == first.rank).count();
         let common = matching::common_prefix(&self.matches);
         match first.rank {
-            MatchRank::Prefix if of_rank > 1 && common.len() > self.line().trim_start().len() => self.set_line(common),
-            MatchRank::Fuzzy => self.reject(format!("{reason} Tab takes `{}`.", first.text)),
+            PaletteMatchRank::Prefix if of_rank > 1 && common.len() > self.line().trim_start().len() => {
+                self.set_line(common)
+            }
+            PaletteMatchRank::Fuzzy => self.reject(format!("{reason} Tab takes `{}`.", first.text)),
             _ if of_rank == 1 || first.is_read_only => self.accept_match(),
             _ => self.reject(format!("`{}` is not complete: {of_rank} commands begin with it.", self.line().trim())),
         }
     }
 
-    fn reject(&mut self, reason: String) -> DialogOutcome {
+    fn reject(&mut self, reason: String) -> DialogResponse {
         self.error = Some(reason);
-        DialogOutcome::stay()
+        DialogResponse::stay()
     }
 
     /// Whether the last word is an incomplete beginning of the highlighted value.
     fn has_partial_value(&self) -> bool {
         let line = self.line().trim_start();
-        let Some(found) = self.matches.get(self.list.index).filter(|_| self.in_arguments()) else { return false };
+        let Some(found) = self.matches.get(self.list.index).filter(|_| self.is_typing_args()) else { return false };
         let typed = line.get(self.completion.from..).unwrap_or_default().trim_end();
         (!self.completion.argument.is_empty() || typed.starts_with('-'))
             && !self.completion.allows_other
@@ -239,18 +241,18 @@ impl Palette {
             && found.text.starts_with(typed)
     }
 
-    fn history_older(&mut self) -> DialogOutcome {
+    fn history_previous(&mut self) -> DialogResponse {
         let next = self.history_index.map_or(0, |index| index + 1);
         match self.recent.get(next).cloned() {
             Some(line) => {
                 self.history_index = Some(next);
                 self.set_line(line)
             }
-            None => DialogOutcome::stay(),
+            None => DialogResponse::stay(),
         }
     }
 
-    fn history_newer(&mut self) -> DialogOutcome {
+    fn history_next(&mut self) -> DialogResponse {
         match self.history_index {
             Some(0) | None => {
                 self.history_index = None;
@@ -274,7 +276,7 @@ impl Palette {
             return;
         }
         let theme = pen.theme;
-        pen.set_background(Rect { height: 1, ..inside }, Background::Selection);
+        pen.set_background(Rect { height: 1, ..inside }, BackgroundRole::Selection);
         let x = pen.text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
@@ -292,13 +294,13 @@ impl Palette {
         } else {
             Rect { y: body.y + list_rows, height: body.height - list_rows, ..body }
         };
-        self.draw_doc(pen, doc);
+        self.draw_command_help(pen, doc);
     }
 
     /// The rest of the highlighted entry or of the usage, faint after the typed text.
     fn draw_suggestion(&self, pen: &mut Pen<'_>, x: u16, end: u16, y: u16) {
         let line = self.line();
-        let Some(doc) = self.shown_doc() else { return };
+        let Some(doc) = self.shown_command_help() else { return };
         let rest = match doc.example.strip_prefix(line) {
             Some(rest) if !line.is_empty() && !rest.is_empty() => rest,
             _ => return,
@@ -311,19 +313,19 @@ impl Palette {
     fn draw_list(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let faint = theme.fg(ColorRole::Faint);
-        let title = match self.in_arguments() {
+        let title = match self.is_typing_args() {
             true if !self.completion.argument.is_empty() => self.completion.argument.clone(),
             true => "VALUES".into(),
             false => "MATCHES".into(),
         };
         pen.text(area.x, area.y, area.width, &title, faint);
-        if !self.in_arguments() {
+        if !self.is_typing_args() {
             let total = numbers::format_count(self.commands.len() as u64);
             pen.text_right(area.x, area.right(), area.y, &format!("{} of {total}", self.matches.len()), faint);
         }
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.matches.len());
-        pen.more_line(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
+        pen.draw_more_line(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
         // As wide as the longest entry: the help gets the rest.
         let longest = self.matches.iter().map(|found| crate::pen::width(&found.text)).max().unwrap_or(0);
         let text_cells = (longest + 1).clamp(14, (area.width * 2 / 3).max(14)).min(area.width);
@@ -331,7 +333,7 @@ impl Palette {
             (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
         {
             if index == self.list.index {
-                pen.draw_selection(area, area.x, y, Background::Selection);
+                pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
             }
             let mut x = area.x + 1;
             for (letter, character) in (0_u32..).zip(found.text.chars()) {
@@ -351,12 +353,12 @@ impl Palette {
             pen.text_right(note, area.right(), y, found.key, theme.bold(ColorRole::Focus));
         }
         if self.matches.is_empty() && area.height > 1 {
-            let text = if self.in_arguments() { "type a value" } else { "no such command" };
+            let text = if self.is_typing_args() { "type a value" } else { "no such command" };
             pen.text(area.x + 1, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
         }
     }
 
-    fn draw_doc(&self, pen: &mut Pen<'_>, area: Rect) {
+    fn draw_command_help(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let label = |name: &str| styled(format!("{name:<11} "), theme.fg(ColorRole::Faint));
         let mut y = area.y;
@@ -372,10 +374,10 @@ impl Palette {
             }
             line(pen, &[]);
         }
-        let Some(doc) = self.shown_doc() else { return };
+        let Some(doc) = self.shown_command_help() else { return };
         line(pen, &[styled(doc.usage.as_str(), theme.bold(ColorRole::Text))]);
         line(pen, &[]);
-        let long = if doc.long.is_empty() { &doc.summary } else { &doc.long };
+        let long = if doc.description.is_empty() { &doc.summary } else { &doc.description };
         for text in wrap(long, area.width).into_iter().take(usize::from(area.height / 2)) {
             line(pen, &[styled(text, theme.fg(ColorRole::Text))]);
         }
@@ -389,7 +391,7 @@ impl Palette {
             }
         }
         if let Some(forecast) = &self.forecast {
-            if let Some(consequence) = &forecast.consequence {
+            if let Some(consequence) = &forecast.effect {
                 line(pen, &[]);
                 let (role, glyph) = severity_style(consequence.severity);
                 for (row, text) in wrap(&consequence.text, area.width.saturating_sub(2)).into_iter().enumerate() {
@@ -419,12 +421,12 @@ impl Palette {
 }
 
 /// The role and symbol of an effect.
-pub fn severity_style(severity: Severity) -> (ColorRole, &'static str) {
+pub fn severity_style(severity: EffectSeverity) -> (ColorRole, &'static str) {
     match severity {
-        Severity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
-        Severity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
-        Severity::Severe => (ColorRole::Dead, glyphs::ATTENTION),
-        Severity::Refused => (ColorRole::Dead, glyphs::DEAD),
+        EffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
+        EffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
+        EffectSeverity::Severe => (ColorRole::Dead, glyphs::ATTENTION),
+        EffectSeverity::Refused => (ColorRole::Dead, glyphs::DEAD),
     }
 }
 
@@ -435,9 +437,9 @@ fn parse_error(line: &str) -> Option<String> {
         Some(own) => own.err(),
         None => match parse_line(line) {
             Ok(_) => None,
-            // The user has asked for the help, which is the answer.
-            Err(ParseError::Help(_)) if line.split(' ').any(|word| ["--help", "-h"].contains(&word)) => None,
-            Err(ParseError::Help(_)) => Some(format!("`{line}` is not a complete command.")),
+            // The user has requested the help, so this is no error.
+            Err(CommandParseError::Help(_)) if line.split(' ').any(|word| ["--help", "-h"].contains(&word)) => None,
+            Err(CommandParseError::Help(_)) => Some(format!("`{line}` is not a complete command.")),
             Err(error) => Some(format!("{error}.")),
         },
     }

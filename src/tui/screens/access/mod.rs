@@ -10,20 +10,20 @@ pub use state::{AccessPane, AccessScreen};
 pub(crate) use update::{on_reply, on_response, request_if_due};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
+use crate::keymap::{ScreenKeymap, key};
+use crate::layout::TimelineHeight;
 
 /// The name, keys and handlers of the Access screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Access",
     tab: key("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Least,
+    timeline_height: TimelineHeight::Least,
     on_cluster_change: |model| model.access = AccessScreen::default(),
-    on_key: update::on_typed,
+    on_key: update::on_filter_key,
     on_paste: |model, text| model.access.filter.on_paste(text),
-    filter_prompt: view::filtering,
+    filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
     draw: view::draw,

@@ -36,7 +36,7 @@ impl AccessPane {
 
 /// One row of a list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AccessRow {
+pub struct AccessTableRow {
     /// The text of each column.
     pub cells: Vec<String>,
     /// The command that deletes it, which also identifies it.
@@ -50,8 +50,8 @@ pub struct AccessRow {
 /// The data of one list.
 #[derive(Debug, Clone, Default)]
 pub struct AccessTable {
-    /// The rows, or why there are none; `None`: the cluster has not answered yet.
-    pub response: Option<Result<Vec<AccessRow>, String>>,
+    /// The rows, or why there are none; `None`: the cluster has not responded yet.
+    pub response: Option<Result<Vec<AccessTableRow>, String>>,
     /// The selection.
     pub list: ListState<String>,
 }
@@ -73,10 +73,10 @@ pub struct AccessScreen {
 
 impl AccessTable {
     /// The rows that match the filter.
-    pub fn rows(&self, filter: &str) -> Vec<&AccessRow> {
+    pub fn filtered_rows(&self, filter: &str) -> Vec<&AccessTableRow> {
         let rows = self.response.iter().flatten().flatten();
         let is_match =
-            |row: &&AccessRow| matches_search(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
+            |row: &&AccessTableRow| matches_search(filter, &row.cells.iter().map(String::as_str).collect::<Vec<_>>());
         rows.filter(is_match).collect()
     }
 }
@@ -88,10 +88,10 @@ impl AccessScreen {
     }
 
     /// The selected row of the list that gets the keys.
-    pub fn selected(&self) -> Option<&AccessRow> {
+    pub fn selected_row(&self) -> Option<&AccessTableRow> {
         let table = self.table(self.pane);
-        let rows = table.rows(self.filter.active_filter());
-        let index = table.list.index_among(rows.iter().map(|row| &row.remove_command));
+        let rows = table.filtered_rows(self.filter.active_filter());
+        let index = table.list.selected_index_in(rows.iter().map(|row| &row.remove_command));
         rows.get(index).copied()
     }
 
@@ -109,12 +109,15 @@ impl AccessScreen {
     }
 }
 
-fn parse_rows<T: DeserializeOwned>(data: serde_json::Value, row: fn(T) -> AccessRow) -> Result<Vec<AccessRow>, String> {
+fn parse_rows<T: DeserializeOwned>(
+    data: serde_json::Value,
+    row: fn(T) -> AccessTableRow,
+) -> Result<Vec<AccessTableRow>, String> {
     let all: Vec<T> = serde_json::from_value(data).map_err(|error| error.to_string())?;
     Ok(all.into_iter().map(row).collect())
 }
 
-fn acl_row(acl: AclJson) -> AccessRow {
+fn acl_row(acl: AclJson) -> AccessTableRow {
     let remove_command =
         acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChange::from_acl(&acl))).to_string());
     let rest = if acl.pattern_type == "Prefixed" { "…" } else { "" };
@@ -124,7 +127,7 @@ fn acl_row(acl: AclJson) -> AccessRow {
         Err(_) => format!("{} {}{rest}", acl.resource_type, acl.resource_name),
     };
     let host = if acl.host == "*" { "any host".to_owned() } else { acl.host.clone() };
-    AccessRow {
+    AccessTableRow {
         cells: vec![acl.principal.clone(), acl.permission.clone(), acl.operation.clone(), on, host],
         remove_command: remove_command.unwrap_or_default(),
         denies: acl.permission == "Deny",
@@ -132,14 +135,19 @@ fn acl_row(acl: AclJson) -> AccessRow {
     }
 }
 
-fn user_row(one: CredentialJson) -> AccessRow {
+fn user_row(one: CredentialJson) -> AccessTableRow {
     let remove_command =
         Command::User(UserCommand::Scram(CredentialCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
-    AccessRow { cells: vec![one.user, one.mechanism, format_count(times)], remove_command, denies: false, acl: None }
+    AccessTableRow {
+        cells: vec![one.user, one.mechanism, format_count(times)],
+        remove_command,
+        denies: false,
+        acl: None,
+    }
 }
 
-fn quota_row(one: QuotaJson) -> AccessRow {
+fn quota_row(one: QuotaJson) -> AccessTableRow {
     let entity = QuotaTarget { user: one.user, client: one.client_id, ip: one.ip };
     let value = match one.key.strip_suffix("_byte_rate") {
         // A quota in bytes is a whole number, although its type is a float.
@@ -149,5 +157,5 @@ fn quota_row(one: QuotaJson) -> AccessRow {
     };
     let cells = vec![entity.to_string(), one.key.clone(), value];
     let remove_command = Command::Quota(QuotaCommand::Remove { whose: entity, keys: vec![one.key] }).to_string();
-    AccessRow { cells, remove_command, denies: false, acl: None }
+    AccessTableRow { cells, remove_command, denies: false, acl: None }
 }

@@ -1,18 +1,18 @@
 //! Keys and mouse of the Access screen, and its requests.
 //!
-//! Invariants: one request at a time, and none while no broker answers or the login is refused, because clusters can
+//! Invariants: one request at a time, and none while no broker responds or the login is refused, because clusters can
 //! lock accounts. A change is a line of the command language, or a password.
 
 use super::view::{row_at, visible_row_count};
 use super::{AccessPane, AccessScreen};
 use crate::input::KeyEvent;
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::fault_form::{FaultForm, FormSubject};
-use crate::screens::{Click, Screen};
-use crate::update::{changes, dismiss};
+use crate::overlays::fault_form::{CommandForm, CommandFormKind};
+use crate::screens::{MouseClick, Screen};
+use crate::update::{changes, dismiss_notices};
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.
@@ -79,41 +79,42 @@ pub(super) fn cycle_pane(model: &mut Model, is_next: bool) -> Vec<Cmd> {
 }
 
 /// A key of movement.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    let page_rows = model.frame().map_or(10, |frame| visible_row_count(model, frame, model.access.pane)).max(1);
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    let page_rows = model.layout().map_or(10, |frame| visible_row_count(model, frame, model.access.pane)).max(1);
     let access = &mut model.access;
     let filter = access.filter.active_filter().to_owned();
     let table = &mut access.tables[access.pane as usize];
-    let names: Vec<String> = table.rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
-    if !matches!(to, ListMove::Left | ListMove::Right) {
+    let names: Vec<String> = table.filtered_rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
+    if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
         let total = names.len();
-        table.list.move_among(to, names, page_rows);
+        table.list.move_within(to, names, page_rows);
         table.list.scroll_to_selection(total, page_rows, |_| true);
     }
     Vec::new()
 }
 
 /// A click selects.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let (pane, index) = row_at(model, frame, click.at)?;
     model.access.pane = pane;
-    let name = model.access.table(pane).rows(model.access.filter.active_filter()).get(index)?.remove_command.clone();
+    let name =
+        model.access.table(pane).filtered_rows(model.access.filter.active_filter()).get(index)?.remove_command.clone();
     model.access.tables[pane as usize].list.select(index, Some(name));
     Some(Vec::new())
 }
 
-pub(super) fn on_typed(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
+pub(super) fn on_filter_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     model.access.filter.on_key(key).then(Vec::new)
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.access.filter.open_filter();
+    model.access.filter.start_filter_input();
     Vec::new()
 }
 
 /// One step up: removes the filter, then opens the Cluster screen.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
+    if dismiss_notices(model) {
     } else if model.access.filter.filter.is_empty() {
         model.screen = Screen::Cluster;
     } else {
@@ -122,29 +123,29 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn open_form(model: &mut Model, subject: FormSubject) -> Vec<Cmd> {
-    let acl = model.access.selected().and_then(|row| row.acl.as_ref()?.to_acl());
-    let form = FaultForm::for_access(subject, acl.as_ref(), &model.view);
+fn open_form(model: &mut Model, subject: CommandFormKind) -> Vec<Cmd> {
+    let acl = model.access.selected_row().and_then(|row| row.acl.as_ref()?.to_acl());
+    let form = CommandForm::for_access(subject, acl.as_ref(), &model.view);
     changes::open_fault_form(model, form)
 }
 
 /// Opens the form that checks a right, filled with the selected ACL.
-pub(super) fn explain(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, FormSubject::Explain)
+pub(super) fn open_explain_form(model: &mut Model) -> Vec<Cmd> {
+    open_form(model, CommandFormKind::Explain)
 }
 
 /// Opens the form for another row of the list.
-pub(super) fn add(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_add_form(model: &mut Model) -> Vec<Cmd> {
     let subject = match model.access.pane {
-        AccessPane::Acls => FormSubject::Acl,
-        AccessPane::Users => FormSubject::Password,
-        AccessPane::Quotas => FormSubject::Quota,
+        AccessPane::Acls => CommandFormKind::Acl,
+        AccessPane::Users => CommandFormKind::Password,
+        AccessPane::Quotas => CommandFormKind::Quota,
     };
     open_form(model, subject)
 }
 
-/// Removes the selected row, after a question.
-pub(super) fn remove(model: &mut Model) -> Vec<Cmd> {
-    let removal = model.access.selected().map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
+/// Removes the selected row, after a confirmation.
+pub(super) fn remove_selected(model: &mut Model) -> Vec<Cmd> {
+    let removal = model.access.selected_row().map(|row| row.remove_command.clone()).filter(|line| !line.is_empty());
     removal.map(Cmd::Run).into_iter().collect()
 }

@@ -10,14 +10,14 @@
 //! Not here: keys (`update`) and forms (`overlays::fault_form`).
 
 use super::AccessPane;
-use super::state::{AccessRow, AccessTable};
-use crate::layout::FrameLayout;
+use super::state::{AccessTable, AccessTableRow};
+use crate::layout::ScreenLayout;
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::panel::{border_rows, draw_panel, has_borders};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
@@ -37,9 +37,9 @@ fn headings(pane: AccessPane) -> (&'static str, &'static [&'static str]) {
 }
 
 /// The areas of the lists, in the order of [`AccessPane::ALL`].
-fn areas(model: &Model, frame: FrameLayout) -> [Rect; 3] {
+fn areas(model: &Model, frame: ScreenLayout) -> [Rect; 3] {
     let body = frame.body;
-    let rows = |pane| u16::try_from(model.access.table(pane).rows("").len()).unwrap_or(u16::MAX);
+    let rows = |pane| u16::try_from(model.access.table(pane).filtered_rows("").len()).unwrap_or(u16::MAX);
     let needed = rows(AccessPane::Users).max(rows(AccessPane::Quotas)).max(2).saturating_add(border_rows(frame) + 1);
     let below = needed.min((body.height / 3).max(border_rows(frame) + 3)).min(body.height);
     let above = Rect { height: body.height - below, ..body };
@@ -48,23 +48,23 @@ fn areas(model: &Model, frame: FrameLayout) -> [Rect; 3] {
 }
 
 /// How many rows a list shows.
-pub(super) fn visible_row_count(model: &Model, frame: FrameLayout, pane: AccessPane) -> usize {
+pub(super) fn visible_row_count(model: &Model, frame: ScreenLayout, pane: AccessPane) -> usize {
     usize::from(areas(model, frame)[pane as usize].height.saturating_sub(border_rows(frame) + 1))
 }
 
 /// The visible rows of a list, with the selected one among them.
-fn visible_rows(table: &AccessTable, rows: &[&AccessRow], available: usize) -> (VisibleRange, usize) {
-    let selected = table.list.index_among(rows.iter().map(|row| &row.remove_command));
+fn visible_rows(table: &AccessTable, rows: &[&AccessTableRow], available: usize) -> (VisibleRange, usize) {
+    let selected = table.list.selected_index_in(rows.iter().map(|row| &row.remove_command));
     (visible_range(table.list.first, selected, available, rows.len()), selected)
 }
 
 /// The list and the row at a cell.
-pub(super) fn row_at(model: &Model, frame: FrameLayout, (x, y): (u16, u16)) -> Option<(AccessPane, usize)> {
+pub(super) fn row_at(model: &Model, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<(AccessPane, usize)> {
     let areas = areas(model, frame);
     let at = areas.iter().position(|area| area.contains(ratatui::layout::Position { x, y }))?;
     let pane = AccessPane::ALL[at];
     let table = model.access.table(pane);
-    let rows = table.rows(model.access.filter.active_filter());
+    let rows = table.filtered_rows(model.access.filter.active_filter());
     let (shown, _) = visible_rows(table, &rows, visible_row_count(model, frame, pane));
     // The title and the headings are above the first row.
     let row = usize::from(y.checked_sub(areas[at].y + 2)?);
@@ -72,10 +72,10 @@ pub(super) fn row_at(model: &Model, frame: FrameLayout, (x, y): (u16, u16)) -> O
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     for (pane, area) in AccessPane::ALL.into_iter().zip(areas(model, frame)) {
         let table = model.access.table(pane);
-        let rows = table.rows(model.access.filter.active_filter());
+        let rows = table.filtered_rows(model.access.filter.active_filter());
         let (title, headings) = headings(pane);
         let mut details = vec![styled(format_count(rows.len() as u64), pen.theme.fg(ColorRole::Dim))];
         if !model.access.filter.filter.is_empty() {
@@ -86,7 +86,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         let inside = draw_panel(pen, area, title, if is_loaded { &details } else { &[] }, is_focused, frame);
         // A border has a blank beside it already.
         let inside = if has_borders(frame) { inside } else { Rect { width: inside.width.saturating_sub(1), ..inside } };
-        match placeholder(table, &rows, view, pane) {
+        match empty_list_text(table, &rows, view, pane) {
             Some((text, role)) => draw_message(pen, &text, role, inside),
             None => draw_list(pen, table, &rows, headings, is_focused, inside),
         }
@@ -94,9 +94,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The text of a list without rows.
-fn placeholder(
+fn empty_list_text(
     table: &AccessTable,
-    rows: &[&AccessRow],
+    rows: &[&AccessTableRow],
     view: &ClusterView,
     pane: AccessPane,
 ) -> Option<(String, ColorRole)> {
@@ -128,8 +128,8 @@ fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
 }
 
 /// The widths of the columns: those of their texts. If there is no room, the widest columns shrink.
-fn column_widths(headings: &[&str], rows: &[&AccessRow], available: u16) -> Vec<u16> {
-    let cell = |row: &AccessRow, at: usize| row.cells.get(at).map_or(0, |cell| width(cell));
+fn column_widths(headings: &[&str], rows: &[&AccessTableRow], available: u16) -> Vec<u16> {
+    let cell = |row: &AccessTableRow, at: usize| row.cells.get(at).map_or(0, |cell| width(cell));
     let widest = |at: usize| rows.iter().map(|row| cell(row, at)).chain([width(headings[at])]).max().unwrap_or(0);
     let mut cells: Vec<u16> = (0..headings.len()).map(widest).collect();
     let gaps = GAP * u16::try_from(headings.len().saturating_sub(1)).unwrap_or(0);
@@ -145,7 +145,7 @@ fn column_widths(headings: &[&str], rows: &[&AccessRow], available: u16) -> Vec<
 fn draw_list(
     pen: &mut Pen<'_>,
     table: &AccessTable,
-    rows: &[&AccessRow],
+    rows: &[&AccessTableRow],
     headings: &[&str],
     is_focused: bool,
     area: Rect,
@@ -163,11 +163,11 @@ fn draw_list(
         }
     };
     write(pen, area.y, &mut headings.iter().copied(), theme.fg(ColorRole::Faint));
-    pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for ((index, row), y) in visible.iter().enumerate().zip(area.y + 1..) {
         let is_selected = is_focused && shown.first + index == selected;
         if is_selected {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
         let role = if row.denies { ColorRole::Dead } else { ColorRole::Text };
         let style = if is_selected { theme.bold(role) } else { theme.fg(role) };
@@ -176,8 +176,8 @@ fn draw_list(
 }
 
 /// The filter while it is typed.
-pub(super) fn filtering(model: &Model) -> Option<FilterPrompt<'_>> {
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     let input = model.access.filter.filter_input.as_ref()?;
-    let match_count = model.access.tables.iter().map(|table| table.rows(input.value()).len()).sum();
+    let match_count = model.access.tables.iter().map(|table| table.filtered_rows(input.value()).len()).sum();
     Some(FilterPrompt { input, match_count, escape_hint: " show all" })
 }

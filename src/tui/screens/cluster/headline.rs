@@ -1,7 +1,7 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::headline::sentence::{Headline, HeadlineLevel, headline, keys, plain, strong};
-use crate::numbers::{format_count, plural};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, keys, plain, strong};
+use crate::numbers::{format_count, pluralize};
 use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
@@ -9,21 +9,21 @@ const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
 fn follower_only_broker(view: &ClusterView) -> Option<BrokerId> {
-    let back = view.health.last_outage.as_ref().filter(|death| death.back_at_ms.is_some() && death.elected > 0)?;
+    let back = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.brokers.iter().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
 }
 
 /// Nothing is wrong.
-pub(crate) fn healthy_headline(view: &ClusterView) -> Headline {
-    let partitions = plural(u64::from(view.totals.partitions), "partition");
+pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
+    let partitions = pluralize(u64::from(view.totals.partitions), "partition");
     let rate = format_count(view.totals.records_in_per_s);
     let faults = view.faults.len() as u64;
     if faults > 0 {
-        let faults = plural(faults, "fault");
+        let faults = pluralize(faults, "fault");
         return headline(
             "COPES",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![strong(format!("All in sync, with {faults} active.")), keys(" H heals.")],
                 vec![
@@ -38,12 +38,12 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Headline {
                 ],
             ],
         )
-        .about(ExplainSubject::Faults);
+        .subject(ExplainSubject::Faults);
     }
     if let Some(back) = follower_only_broker(view) {
         return headline(
             "HEALTHY",
-            HeadlineLevel::Good,
+            HeadlineSeverity::Good,
             [
                 vec![strong(format!("All in sync. Broker {back} is back and leads none."))],
                 vec![
@@ -56,18 +56,18 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Headline {
                 ],
             ],
         )
-        .about(ExplainSubject::Broker(back));
+        .subject(ExplainSubject::Broker(back));
     }
     if view.totals.records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No producer writes now." } else { "" };
         let sentence = vec![strong(format!("{partitions}, all replicas in sync. ")), plain(writes)];
-        return headline("HEALTHY", HeadlineLevel::Good, [sentence.clone(), sentence.clone(), sentence]);
+        return headline("HEALTHY", HeadlineSeverity::Good, [sentence.clone(), sentence.clone(), sentence]);
     }
     headline(
         "HEALTHY",
-        HeadlineLevel::Good,
+        HeadlineSeverity::Good,
         [
             vec![plain(format!("{partitions} in sync, {rate} records/s in."))],
             vec![plain(format!("{partitions}, all replicas in sync. {rate} records/s in."))],

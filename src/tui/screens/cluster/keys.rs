@@ -2,14 +2,14 @@
 
 use super::update;
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
     help_only, key, pause_hint_at,
 };
 use crate::update::changes;
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding =
-    key("d", "start the demo workload", update::start_demo).needs(Requirement::Demo).present_only();
+    key("d", "start the demo workload", update::start_demo).requires(HostCapability::Demo).present_only();
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -26,12 +26,12 @@ pub(super) const KEYS: &[KeyBinding] = &[
     NEW_TOPIC.hint(6, "n", |_| "new topic"),
     DELETE_TOPIC,
     DEMO,
-    key("s", "sort", update::cycle_sort).runs(&["sort"]).hint(10, "s", |_| "sort"),
+    key("s", "sort", update::cycle_sort).with_commands(&["sort"]).hint(10, "s", |_| "sort"),
     key("z", "show all, or fewer", update::toggle_dense),
     pause_hint_at(7),
     key("/", "", update::open_filter).hint(8, "/", |_| "filter"),
     key("Tab", "", update::toggle_pane),
     key("⇧Tab", "", update::toggle_pane),
-    key("Esc", "", update::back),
-    key("x", "", changes::open_actions).needs(Requirement::Cluster).present_only(),
+    key("Esc", "", update::go_back),
+    key("x", "", changes::open_actions).requires(HostCapability::Cluster).present_only(),
 ];

@@ -1,26 +1,26 @@
 //! The Cluster screen: a column for each broker, a row for each partition, and a first page for an empty cluster.
 
-mod empty;
 pub(crate) mod headline;
 mod help;
 mod keys;
 mod state;
 mod update;
 mod view;
+mod welcome;
 
 pub use state::{ClusterPane, ClusterScreen, WINDOW_MS};
 pub use view::{has_first_heading, layout};
 
-pub(crate) use update::{move_event, select_partition, sort_by};
+pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
 
 use super::ScreenSpec;
-use crate::keymap::{KeyTable, key};
+use crate::keymap::{ScreenKeymap, key};
 
 /// The name, keys and handlers of the Cluster screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Cluster",
     tab: key("1", "the cluster", update::open),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     // Every screen requests its rows, because all act on the selected one.
     request: |_, _| {},

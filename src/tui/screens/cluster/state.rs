@@ -1,7 +1,7 @@
 //! The state of the Cluster screen.
 
 use crate::list::ListState;
-use kafkarium_observer::view::{BrokerId, PartitionName, RowSort};
+use kafkarium_observer::view::{BrokerId, PartitionName, PartitionSort};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -25,10 +25,10 @@ pub struct ClusterScreen {
     /// The user has selected the partition.
     pub is_chosen: bool,
     /// Kafka's own topics with a row for each partition.
-    pub opened: BTreeSet<Arc<str>>,
+    pub expanded_topics: BTreeSet<Arc<str>>,
     /// The broker of the selected column.
     pub broker: Option<BrokerId>,
-    pub sort: RowSort,
+    pub sort: PartitionSort,
     /// Every row for partitions (`z`).
     pub dense: bool,
     /// Length of the timeline.
@@ -44,9 +44,9 @@ impl Default for ClusterScreen {
         ClusterScreen {
             list: ListState::default(),
             is_chosen: false,
-            opened: BTreeSet::new(),
+            expanded_topics: BTreeSet::new(),
             broker: None,
-            sort: RowSort::default(),
+            sort: PartitionSort::default(),
             dense: false,
             window_ms: WINDOW_MS,
             pane: ClusterPane::default(),

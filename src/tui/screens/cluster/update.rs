@@ -3,28 +3,28 @@
 //! Invariant: the other screens act on the partition and the broker that are selected here.
 
 use super::ClusterPane;
-use super::view::{Hit, hit_test};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use super::view::{ClusterClickTarget, hit_test};
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen, partition};
-use crate::update::{changes, dismiss, press_key};
-use kafkarium_observer::view::{ClusterView, PartitionName, RowSort};
+use crate::screens::{MouseClick, Screen, partition};
+use crate::update::{changes, dismiss_notices, press_key};
+use kafkarium_observer::view::{ClusterView, PartitionName, PartitionSort};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     if model.screen == Screen::Cluster {
-        return back(model);
+        return go_back(model);
     }
     model.screen = Screen::Cluster;
     Vec::new()
 }
 
 /// One step up; never quits.
-pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
+    if dismiss_notices(model) {
         return Vec::new();
     }
     let cluster = &mut model.cluster;
@@ -37,7 +37,7 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
         model.cluster.dense = false;
         model.keep_selection_in_view();
     } else {
-        model.cluster.opened.clear();
+        model.cluster.expanded_topics.clear();
     }
     Vec::new()
 }
@@ -45,39 +45,39 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 /// Selects a partition in the list, which may be filtered.
 pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
-    model.cluster.list.filter_by(filter);
+    model.cluster.list.set_filter(filter);
     model.cluster.list.jump_to(name);
 }
 
 /// The name of the row at an index, if the view has it.
-fn name_at(view: &ClusterView, index: usize) -> Option<PartitionName> {
+fn partition_at(view: &ClusterView, index: usize) -> Option<PartitionName> {
     let position = index.checked_sub(view.rows.first)?;
     view.rows.rows.get(position).map(|row| row.name.clone())
 }
 
 /// A key of movement: along the partitions and the brokers, or the events of the timeline.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    if matches!(to, ListMove::Left | ListMove::Right) {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    if matches!(to, SelectionMove::Left | SelectionMove::Right) {
         if model.cluster.pane == ClusterPane::Timeline {
-            move_event(model, to == ListMove::Right);
+            select_adjacent_event(model, to == SelectionMove::Right);
             return Vec::new();
         }
-        return changes::select_adjacent_broker(model, to == ListMove::Right);
+        return changes::select_adjacent_broker(model, to == SelectionMove::Right);
     }
     let view = Arc::clone(&model.view);
     if view.rows.total == 0 {
         return Vec::new();
     }
-    let page = model.frame().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
+    let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
     model.cluster.leave_timeline();
     model.cluster.is_chosen = true;
-    model.cluster.list.move_selection(to, view.rows.total, page, |index| name_at(&view, index));
+    model.cluster.list.move_selection(to, view.rows.total, page, |index| partition_at(&view, index));
     model.keep_selection_in_view();
     Vec::new()
 }
 
 /// Selects the next or the previous event of the timeline.
-pub(crate) fn move_event(model: &mut Model, is_forward: bool) {
+pub(crate) fn select_adjacent_event(model: &mut Model, is_forward: bool) {
     let events = &model.view.timeline.events;
     let now = model.cluster.event.and_then(|id| events.iter().position(|event| event.id == id));
     let next = match (now, is_forward) {
@@ -97,7 +97,7 @@ pub(super) fn open_partition(model: &mut Model) -> Vec<Cmd> {
     }
     if let Some(topic_row) = selected.take_if(|name| name.is_all_of_topic()) {
         // Its partitions replace it, and the first of them is selected.
-        model.cluster.opened.insert(topic_row.topic);
+        model.cluster.expanded_topics.insert(topic_row.topic);
         return Vec::new();
     }
     partition::open(model)
@@ -111,30 +111,30 @@ pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
     }
     model.cluster.pane = ClusterPane::Timeline;
     if model.cluster.event.is_none() {
-        move_event(model, false);
+        select_adjacent_event(model, false);
     }
     Vec::new()
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.cluster.list.open_filter();
+    model.cluster.list.start_filter_input();
     Vec::new()
 }
 
 /// Changes the order.
 pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
     let next = match model.cluster.sort {
-        RowSort::WorstFirst => RowSort::Name,
-        RowSort::Name => RowSort::RecordsBehind,
-        RowSort::RecordsBehind => RowSort::Rate,
-        RowSort::Rate => RowSort::WorstFirst,
+        PartitionSort::WorstFirst => PartitionSort::Name,
+        PartitionSort::Name => PartitionSort::RecordsBehind,
+        PartitionSort::RecordsBehind => PartitionSort::Rate,
+        PartitionSort::Rate => PartitionSort::WorstFirst,
     };
     sort_by(model, next);
     Vec::new()
 }
 
 /// Changes the order. The selected row stays visible at its new place.
-pub(crate) fn sort_by(model: &mut Model, sort: RowSort) {
+pub(crate) fn sort_by(model: &mut Model, sort: PartitionSort) {
     model.cluster.sort = sort;
     model.cluster.list.is_index_pending = true;
 }
@@ -152,11 +152,11 @@ pub(super) fn start_demo(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click on a partition, a broker, or the line that counts the others.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let (x, y) = click.at;
     Some(match hit_test(model, &view, frame, x, y) {
-        Hit::Row(name, broker) => {
+        ClusterClickTarget::Row(name, broker) => {
             model.cluster.leave_timeline();
             let position = view.rows.rows.iter().position(|row| row.name == name);
             let index = position.map_or(model.cluster.list.index, |position| view.rows.first + position);
@@ -173,13 +173,13 @@ pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> O
                 _ => Vec::new(),
             }
         }
-        Hit::Card(broker) => {
+        ClusterClickTarget::Card(broker) => {
             model.cluster.leave_timeline();
             model.cluster.broker = Some(broker);
             if click.is_double { press_key(model, "x") } else { changes::preview_selected(model) }
         }
-        Hit::More => toggle_dense(model),
-        Hit::Nothing => return None,
+        ClusterClickTarget::More => toggle_dense(model),
+        ClusterClickTarget::Nothing => return None,
     })
 }
 
@@ -198,7 +198,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     } else if let Some(topic_row) = folded_topic_row(model).filter(|_| is_gone) {
         // Its topic has a single row again.
         model.cluster.list.jump_to(topic_row);
-    } else if model.cluster.list.sync_selection(rows.total, rows.selected_index, |index| name_at(&view, index)) {
+    } else if model.cluster.list.sync_selection(rows.total, rows.selected_index, |index| partition_at(&view, index)) {
         model.keep_selection_in_view();
     }
     if model.cluster.list.first >= rows.total {
@@ -210,6 +210,6 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 /// The row of the topic, if the selected partition has no row of its own.
 fn folded_topic_row(model: &Model) -> Option<PartitionName> {
     let name = model.cluster.list.selected.as_ref().filter(|name| name.is_internal() && !name.is_all_of_topic())?;
-    let is_folded = model.cluster.list.filter.is_empty() && !model.cluster.opened.contains(&name.topic);
+    let is_folded = model.cluster.list.filter.is_empty() && !model.cluster.expanded_topics.contains(&name.topic);
     is_folded.then(|| PartitionName::all_of_topic(&name.topic))
 }

@@ -11,18 +11,20 @@
 //! Invariants: the cost depends on the visible rows, also with 10,000 partitions. Healthy rows are dimmed, below those
 //! that need attention.
 
-use super::{ClusterPane, empty, keys};
+use super::{ClusterPane, keys, welcome};
 use crate::glyphs;
-use crate::keymap::KeyTable;
-use crate::layout::{ClusterLayout, FrameLayout, HeightClass, LayoutInput, TableLine, WidthClass, table_lines};
+use crate::keymap::ScreenKeymap;
+use crate::layout::{
+    ClusterLayout, ClusterLayoutInput, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint, table_lines,
+};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_offset, format_span};
-use crate::pen::{Pen, StyledText, styled, truncate_name, width};
+use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_duration, format_offset};
+use crate::pen::{Pen, StyledText, styled, truncate_partition_name, width};
 use crate::screens::FilterPrompt;
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::{broker_card, logbar, mark};
-use kafkarium_observer::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, RowSort};
+use kafkarium_observer::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, PartitionSort};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
@@ -30,13 +32,13 @@ use ratatui::style::Modifier;
 const FLASH_MS: u64 = 450;
 
 /// The layout for what the model shows now.
-pub fn layout(model: &Model, view: &ClusterView, frame: FrameLayout) -> ClusterLayout {
-    ClusterLayout::new(frame, contents(model, view))
+pub fn layout(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
+    ClusterLayout::new(frame, layout_input(model, view))
 }
 
-fn contents<'a>(model: &Model, view: &'a ClusterView) -> LayoutInput<'a> {
+fn layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<'a> {
     let selected = model.cluster.list.selected.as_ref();
-    LayoutInput {
+    ClusterLayoutInput {
         brokers: &view.brokers,
         selected_broker: model.cluster.broker,
         selected_row: selected.and_then(|name| view.rows.rows.iter().find(|row| row.name == *name)),
@@ -46,7 +48,7 @@ fn contents<'a>(model: &Model, view: &'a ClusterView) -> LayoutInput<'a> {
 }
 
 /// The lines of the table.
-fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<TableLine> {
+fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
     let rows = &view.rows;
     table_lines(
         model.cluster.list.first,
@@ -59,13 +61,13 @@ fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> V
 
 /// Whether the first group has a heading: not if rows are scarce.
 pub fn has_first_heading(layout: &ClusterLayout) -> bool {
-    layout.frame.height != HeightClass::Short
+    layout.frame.height != HeightBreakpoint::Short
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     if model.is_cluster_empty() {
-        return empty::draw(pen, view, frame.body);
+        return welcome::draw(pen, view, frame.body);
     }
     let layout = layout(model, view, frame);
     draw_cards(pen, &layout, model, view);
@@ -88,22 +90,22 @@ fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
         let card = &view.brokers[column.index];
         let selected = model.cluster.broker == Some(card.id) && model.cluster.pane == ClusterPane::Matrix;
         if layout.has_cards() {
-            broker_card::draw(pen, layout.card(column), view, card, selected);
+            broker_card::draw(pen, layout.card_area(column), view, card, selected);
         } else {
-            let area = Rect { width: layout.stride(), ..layout.card(column) };
-            broker_card::draw_short(pen, area, view, card, selected);
+            let area = Rect { width: layout.column_stride(), ..layout.card_area(column) };
+            broker_card::draw_compact(pen, area, view, card, selected);
         }
     }
     if layout.hidden > 0 {
         let text = format!("+{} ›", layout.hidden);
         let end = layout.frame.area.right();
-        pen.text_right(end.saturating_sub(6), end, layout.heads.y, &text, pen.theme.bold(ColorRole::Focus));
+        pen.text_right(end.saturating_sub(6), end, layout.cards_area.y, &text, pen.theme.bold(ColorRole::Focus));
     }
 }
 
 fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     let theme = pen.theme;
-    let (x, mut y) = (layout.heads.x + 1, layout.heads.y);
+    let (x, mut y) = (layout.cards_area.x + 1, layout.cards_area.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
     let totals = &view.totals;
     let all = u64::from(totals.partitions);
@@ -120,7 +122,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
         (PartitionSeverity::MissingCopy, totals.missing_copy),
         (PartitionSeverity::Healthy, totals.all_in_sync),
     ];
-    let bottom = layout.heads.bottom();
+    let bottom = layout.cards_area.bottom();
     for (severity, number) in kinds {
         let mark = mark::for_severity(severity);
         if number == 0 || y + 1 >= bottom {
@@ -146,7 +148,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
             pen.styled_text(x, bottom - 1, cells, &pieces);
             return;
         };
-        let narrow = layout.frame.width < WidthClass::Full;
+        let narrow = layout.frame.width < WidthBreakpoint::Full;
         let short = |rate| if narrow { format_bytes_narrow(rate) } else { format_bytes(rate) };
         let (bytes_in, bytes_out) = (short(bytes_in), short(bytes_out));
         let unit = if width(&bytes_in) + width(&bytes_out) + 10 <= cells { "/s" } else { "" };
@@ -167,7 +169,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
 
 fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     let theme = pen.theme;
-    let (x, y) = (layout.heads.x + 1, layout.heads.y);
+    let (x, y) = (layout.cards_area.x + 1, layout.cards_area.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
     let totals = &view.totals;
     pen.styled_text(
@@ -199,10 +201,10 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u1
     let style = theme.fg(ColorRole::Faint);
     let left = layout.frame.area.x;
     let by = match model.cluster.sort {
-        RowSort::WorstFirst => "PARTITION",
-        RowSort::Name => "PARTITION ↓",
-        RowSort::RecordsBehind => "BY BEHIND ↓",
-        RowSort::Rate => "BY RATE ↓",
+        PartitionSort::WorstFirst => "PARTITION",
+        PartitionSort::Name => "PARTITION ↓",
+        PartitionSort::RecordsBehind => "BY BEHIND ↓",
+        PartitionSort::Rate => "BY RATE ↓",
     };
     pen.text(left + 1, y, 14, by, style);
     if let Some(end) = layout.epoch_end {
@@ -215,7 +217,7 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u1
     }
     if let Some((end, rate)) = layout.high_watermark {
         let (word, end) =
-            if layout.frame.width >= WidthClass::Full { ("HIGH WATERMARK", rate + 5) } else { ("HW", end) };
+            if layout.frame.width >= WidthBreakpoint::Full { ("HIGH WATERMARK", rate + 5) } else { ("HW", end) };
         pen.text_right(left, end, y, word, style);
     }
 }
@@ -223,7 +225,7 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u1
 fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
     let theme = pen.theme;
     let area = layout.table;
-    let end = area.right().saturating_sub(u16::from(layout.frame.width >= WidthClass::Medium));
+    let end = area.right().saturating_sub(u16::from(layout.frame.width >= WidthBreakpoint::Medium));
     let rows = &view.rows;
     if rows.total == 0 && area.height > 0 {
         let filter = model.cluster.list.active_filter();
@@ -242,23 +244,23 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
     }
     for (y, line) in (area.y..area.bottom()).zip(visible_lines(layout, model, view)) {
         match line {
-            TableLine::AttentionHeading => {
+            PartitionTableLine::AttentionHeading => {
                 let title = [styled(" Needs attention", theme.fg(ColorRole::Dead))];
-                let facts = [styled(format_count(rows.attention_total as u64), theme.fg(ColorRole::Dim))];
-                pen.draw_rule(area.x, end, y, &title, &facts);
+                let details = [styled(format_count(rows.attention_total as u64), theme.fg(ColorRole::Dim))];
+                pen.draw_rule(area.x, end, y, &title, &details);
             }
-            TableLine::HealthyHeading => {
+            PartitionTableLine::HealthyHeading => {
                 let title = [styled(" Healthy", theme.fg(ColorRole::Sync))];
-                let facts =
+                let details =
                     [styled(format_count((rows.total - rows.attention_total) as u64), theme.fg(ColorRole::Dim))];
-                pen.draw_rule(area.x, end, y, &title, &facts);
+                pen.draw_rule(area.x, end, y, &title, &details);
             }
-            TableLine::Row(index) => {
+            PartitionTableLine::Row(index) => {
                 if let Some(row) = index.checked_sub(rows.first).and_then(|position| rows.rows.get(position)) {
                     draw_partition_row(pen, layout, model, view, row, y);
                 }
             }
-            TableLine::More(hidden) => {
+            PartitionTableLine::More(hidden) => {
                 let kind =
                     if rows.total.saturating_sub(hidden) >= rows.attention_total { "more healthy" } else { "more" };
                 let text = format!("… {} {kind}", format_count(hidden as u64));
@@ -284,7 +286,7 @@ fn draw_partition_row(
     let area = layout.table;
     let selected = model.cluster.list.selected.as_ref() == Some(&row.name);
     if selected {
-        pen.draw_selection(area, area.x, y, Background::Selection);
+        pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
     }
     if row.folded.partitions > 0 {
         return draw_folded_topic(pen, area, row, selected, y);
@@ -295,12 +297,12 @@ fn draw_partition_row(
     pen.text(area.x + 1, y, 1, mark.glyph, theme.fg(role));
     let name = row.name.to_string();
     let name_style = if healthy && !selected { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
-    pen.text(area.x + 3, y, layout.name_cells, &truncate_name(&name, layout.name_cells), name_style);
+    pen.text(area.x + 3, y, layout.name_cells, &truncate_partition_name(&name, layout.name_cells), name_style);
     if let Some(end) = layout.epoch_end {
         pen.text_right(area.x, area.x + end, y, &format!("e{}", row.leader_epoch), theme.fg(ColorRole::Dim));
     }
     let short = row.is_under_replicated;
-    if short || layout.frame.width >= WidthClass::Medium {
+    if short || layout.frame.width >= WidthBreakpoint::Medium {
         let style = if short { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::Dim) };
         pen.text(area.x + layout.isr, y, 5, &format!("{}/{}", row.isr.len(), row.replicas.len()), style);
     }
@@ -322,7 +324,7 @@ fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected
     let mut pieces = vec![
         styled(format!("{} ", mark.glyph), theme.fg(role)),
         styled(row.name.to_string(), name),
-        styled(format!("  {}", mark::format_folded(row.folded)), theme.fg(ColorRole::Dim)),
+        styled(format!("  {}", mark::format_folded_topic(row.folded)), theme.fg(ColorRole::Dim)),
     ];
     if selected {
         pieces.extend(theme.key_hint("  ↵", " opens it"));
@@ -350,19 +352,19 @@ fn draw_high_watermark(
     let style = if is_dimmed { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
     pen.text_right(end.saturating_sub(13), end, y, &text, style);
     let available = layout.frame.area.right().saturating_sub(rate);
-    let short = layout.frame.width < WidthClass::Full;
+    let short = layout.frame.width < WidthBreakpoint::Full;
     let (text, style) = match (row.severity, row.stalled_since_ms) {
         (PartitionSeverity::NoLeader, _) if short => (glyphs::HALTED.to_string(), theme.bold(ColorRole::Dead)),
         (PartitionSeverity::NoLeader, _) => (format!("{} offline", glyphs::HALTED), theme.bold(ColorRole::Dead)),
         (_, Some(_)) if short => (glyphs::HALTED.to_string(), theme.bold(ColorRole::Lag)),
         (_, Some(since)) => {
-            let stood = format_span(view.at_ms.saturating_sub(since));
+            let stood = format_duration(view.at_ms.saturating_sub(since));
             (format!("{} {stood}", glyphs::HALTED), theme.bold(ColorRole::Lag))
         }
         _ if short => return,
         _ => match row.records_per_s {
             Some(0) => (String::new(), theme.fg(ColorRole::Dim)),
-            Some(rate) if layout.frame.width == WidthClass::Wide => {
+            Some(rate) if layout.frame.width == WidthBreakpoint::Wide => {
                 (format!("+{} rec/s", format_count(rate)), theme.fg(ColorRole::Dim))
             }
             Some(rate) => (format!("+{}/s", format_count(rate)), theme.fg(ColorRole::Dim)),
@@ -374,7 +376,7 @@ fn draw_high_watermark(
 
 fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y: u16) {
     let theme = pen.theme;
-    let narrow = layout.frame.width == WidthClass::Narrow;
+    let narrow = layout.frame.width == WidthBreakpoint::Narrow;
     let gap = if narrow { " " } else { "   " };
     // A letter that replaces a symbol needs a blank before the word.
     let glue = if narrow && !theme.ascii { "" } else { " " };
@@ -388,13 +390,13 @@ fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y:
         (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
     ];
     let shown = match layout.frame.width {
-        WidthClass::Narrow => 4,
-        WidthClass::Medium => 5,
+        WidthBreakpoint::Narrow => 4,
+        WidthBreakpoint::Medium => 5,
         _ => 6,
     };
     let mut bars = Vec::new();
-    if layout.frame.width >= WidthClass::Full {
-        bars.push(styled(format!("   {}:  ", format_scales(view)), theme.fg(ColorRole::Faint)));
+    if layout.frame.width >= WidthBreakpoint::Full {
+        bars.push(styled(format!("   {}:  ", format_bar_scales(view)), theme.fg(ColorRole::Faint)));
     }
     let above = if narrow { "not yet" } else { "above HW" };
     for (glyph, word) in [(glyphs::COMMITTED, "committed"), (glyphs::ABOVE_HW, above), (glyphs::MISSING, "missing")] {
@@ -420,7 +422,7 @@ fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y:
 }
 
 /// `newest 64 to 4,096 records`: the scales of the bars in view.
-fn format_scales(view: &ClusterView) -> String {
+fn format_bar_scales(view: &ClusterView) -> String {
     let scales = view.rows.rows.iter().map(logbar::scale);
     let least = scales.clone().min().unwrap_or(64);
     let most = scales.max().unwrap_or(64);
@@ -433,7 +435,7 @@ fn format_scales(view: &ClusterView) -> String {
 
 /// The target of a click.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Hit {
+pub(super) enum ClusterClickTarget {
     /// A partition, and the broker of the column if one is there.
     Row(PartitionName, Option<BrokerId>),
     /// A broker's card.
@@ -445,24 +447,26 @@ pub(super) enum Hit {
 }
 
 /// The target at (`x`, `y`).
-pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, x: u16, y: u16) -> Hit {
+pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: ScreenLayout, x: u16, y: u16) -> ClusterClickTarget {
     let layout = layout(model, view, frame);
-    if (layout.heads.top()..layout.heads.bottom()).contains(&y) {
-        return layout.column_at(x).map_or(Hit::Nothing, |column| Hit::Card(column.broker));
+    if (layout.cards_area.top()..layout.cards_area.bottom()).contains(&y) {
+        return layout
+            .column_at(x)
+            .map_or(ClusterClickTarget::Nothing, |column| ClusterClickTarget::Card(column.broker));
     }
     if (layout.table.top()..layout.table.bottom()).contains(&y) {
         let line = visible_lines(&layout, model, view).get(usize::from(y - layout.table.y)).copied();
         return match line {
-            Some(TableLine::Row(index)) => {
+            Some(PartitionTableLine::Row(index)) => {
                 let row = index.checked_sub(view.rows.first).and_then(|position| view.rows.rows.get(position));
                 let broker = layout.column_at(x).map(|column| column.broker);
-                row.map_or(Hit::Nothing, |row| Hit::Row(row.name.clone(), broker))
+                row.map_or(ClusterClickTarget::Nothing, |row| ClusterClickTarget::Row(row.name.clone(), broker))
             }
-            Some(TableLine::More(_)) => Hit::More,
-            _ => Hit::Nothing,
+            Some(PartitionTableLine::More(_)) => ClusterClickTarget::More,
+            _ => ClusterClickTarget::Nothing,
         };
     }
-    Hit::Nothing
+    ClusterClickTarget::Nothing
 }
 
 /// The filter while it is typed.
@@ -472,13 +476,13 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
 }
 
 /// The hint row. On a narrow terminal the effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
-    if let Some(armed) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthClass::Narrow) {
-        return draw_confirm_hint(pen, armed, x, end, y);
+    if let Some(pending) = model.pending_confirm.as_ref().filter(|_| frame.width == WidthBreakpoint::Narrow) {
+        return draw_confirm_hint(pen, pending, x, end, y);
     }
-    let command = if frame.width >= WidthClass::Medium { " command" } else { "" };
+    let command = if frame.width >= WidthBreakpoint::Medium { " command" } else { "" };
     let tail = [
         styled("  :", theme.bold(ColorRole::Focus)),
         styled(command, theme.fg(ColorRole::Dim)),
@@ -486,16 +490,16 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         styled(" help", theme.fg(ColorRole::Dim)),
     ];
     let until = pen.styled_text_right(x, end, y, &tail);
-    if let Some(armed) = &model.pending_confirm {
-        return draw_confirm_hint(pen, armed, x, until, y);
+    if let Some(pending) = &model.pending_confirm {
+        return draw_confirm_hint(pen, pending, x, until, y);
     }
     let mut at = x;
     let filter = &model.cluster.list.filter;
     if !filter.is_empty() {
-        at = pen.text(at, y, 24, &format!(" /{filter} "), theme.chip(ColorRole::Focus)) + 2;
+        at = pen.text(at, y, 24, &format!(" /{filter} "), theme.badge(ColorRole::Focus)) + 2;
     }
-    let most = if frame.height == HeightClass::Short { 7 } else { 9 };
-    let hints = KeyTable(keys::KEYS).hints(model).into_iter().take(most);
+    let most = if frame.height == HeightBreakpoint::Short { 7 } else { 9 };
+    let hints = ScreenKeymap(keys::KEYS).hints(model).into_iter().take(most);
     // The other keys have no effect in an empty cluster.
     for (key, word) in hints.filter(|(key, _)| !model.is_cluster_empty() || ["K", "R", "n", "Space"].contains(key)) {
         let cells = width(key) + width(word) + 3;
@@ -506,7 +510,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         at = pen.text(at, y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
     }
     // The tabs of a narrow terminal have no names, so users would not find the lessons.
-    if frame.width == WidthClass::Narrow && at + 10 <= until {
+    if frame.width == WidthBreakpoint::Narrow && at + 10 <= until {
         let lessons = theme.key_hint("9", " lessons");
         pen.styled_text(at, y, until - at, &lessons);
     }

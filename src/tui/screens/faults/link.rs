@@ -3,15 +3,15 @@
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
 
 use super::layout::{FaultsLayout, inner_area};
-use super::matrix::{end_name, is_down, selected_ends};
+use super::matrix::{endpoint_name, is_down, selected_endpoints};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{format_bytes, format_count, format_round_span, format_span, plural};
+use crate::numbers::{format_bytes, format_count, format_duration, format_round_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
-use kafkarium_command::values::{ByteRate, ByteSize, duration_argument};
-use kafkarium_observer::view::{BrokerId, ClusterView, LinkReplication, LinkView};
+use kafkarium_command::values::{ByteRate, ByteSize, format_duration_arg};
+use kafkarium_observer::view::{BrokerId, ClusterView, LinkReplicationStats, NetworkLinkView};
 use ratatui::layout::Rect;
 
 /// Cells for a setting's label and for its value.
@@ -25,13 +25,13 @@ const DIRECTIONS_CELLS: u16 = 34;
 
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels: FaultsLayout) {
     let theme = pen.theme;
-    let Some((from, to)) = selected_ends(model) else { return };
+    let Some((from, to)) = selected_endpoints(model) else { return };
     let shown = view.link_faults.as_ref().and_then(|faults| faults.link.as_ref());
     let shown = shown.filter(|link| link.ends == (from, to));
     let name = if from == to {
-        format!("{} with itself", end_name(from, true))
+        format!("{} with itself", endpoint_name(from, true))
     } else {
-        format!("Link {} → {}", end_name(from, false), end_name(to, false))
+        format!("Link {} → {}", endpoint_name(from, false), endpoint_name(to, false))
     };
     let title = [styled(name, theme.bold(ColorRole::Text))];
     let keys = theme.key_hint("↵", " edit");
@@ -47,7 +47,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels:
     pen.draw_border(panels.link, theme.fg(ColorRole::Line), false, &title, if from == to { &[] } else { &keys });
     let area = inner_area(panels, panels.link);
     match shown {
-        Some(link) => draw_settings(pen, view, link, area),
+        Some(link) => draw_fault_sliders(pen, view, link, area),
         None => draw_placeholder(pen, from == to, area),
     }
 }
@@ -62,39 +62,45 @@ fn fault_sliders(faults: LinkFaults) -> Vec<(&'static str, String, u64, bool)> {
     let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let share = f64::from(faults.loss_per_million) / 10_000.0;
     let rate = faults.bytes_per_s.map_or("no limit".to_owned(), |rate| ByteRate(ByteSize(rate)).to_string());
-    let narrow = faults.bytes_per_s.map_or(1_000, |rate| log_position(rate, FASTEST_BYTES));
+    let narrow = faults.bytes_per_s.map_or(1_000, |rate| log_scale_position(rate, FASTEST_BYTES));
     let mut sliders = vec![
-        ("Latency", format!("+{}", duration_argument(faults.delay)), log_position(ms(faults.delay), SLOWEST_MS), {
-            !faults.delay.is_zero()
-        }),
-        ("Jitter", format!("±{}", duration_argument(faults.jitter)), log_position(ms(faults.jitter), SLOWEST_MS), {
-            !faults.jitter.is_zero()
-        }),
-        ("Loss", format!("{share} %"), log_position(faults.loss_per_million.into(), 1_000_000), {
+        (
+            "Latency",
+            format!("+{}", format_duration_arg(faults.delay)),
+            log_scale_position(ms(faults.delay), SLOWEST_MS),
+            { !faults.delay.is_zero() },
+        ),
+        (
+            "Jitter",
+            format!("±{}", format_duration_arg(faults.jitter)),
+            log_scale_position(ms(faults.jitter), SLOWEST_MS),
+            { !faults.jitter.is_zero() },
+        ),
+        ("Loss", format!("{share} %"), log_scale_position(faults.loss_per_million.into(), 1_000_000), {
             faults.loss_per_million > 0
         }),
         ("Rate", rate, narrow, faults.bytes_per_s.is_some()),
     ];
     if faults.reordered_per_million > 0 {
         let share = f64::from(faults.reordered_per_million) / 10_000.0;
-        let position = log_position(faults.reordered_per_million.into(), 1_000_000);
+        let position = log_scale_position(faults.reordered_per_million.into(), 1_000_000);
         sliders.insert(3, ("Reorder", format!("{share} %"), position, true));
     }
     sliders
 }
 
 /// The position of a value between 0 and `most`, in thousandths, on a logarithmic scale.
-fn log_position(value: u64, most: u64) -> u64 {
+fn log_scale_position(value: u64, most: u64) -> u64 {
     let bits = |value: u64| u64::from(value.saturating_add(1).min(most).ilog2());
     if value == 0 { 0 } else { (bits(value) * 1_000 / bits(most).max(1)).clamp(30, 1_000) }
 }
 
 /// The states of the traffic: the present one is highlighted.
-fn delivery_chips(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<StyledText<'static>> {
+fn traffic_state_badges(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let chip = |text: String, lit: bool, role: ColorRole| {
         if lit {
-            styled(format!(" {text} "), theme.chip(role))
+            styled(format!(" {text} "), theme.badge(role))
         } else {
             styled(format!(" {text} "), theme.fg(ColorRole::Dim))
         }
@@ -109,9 +115,9 @@ fn delivery_chips(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<StyledT
 }
 
 /// The faults and the traffic in one line.
-fn draw_summary(pen: &mut Pen<'_>, link: &LinkView, area: Rect) {
+fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
     let theme = pen.theme;
-    let mut pieces = delivery_chips(pen, link.faults, link.held);
+    let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     for (label, value, _, is_set) in fault_sliders(link.faults) {
         if is_set {
             pieces.push(styled(format!("  {} {value}", label.to_lowercase()), theme.bold(ColorRole::Lag)));
@@ -121,13 +127,13 @@ fn draw_summary(pen: &mut Pen<'_>, link: &LinkView, area: Rect) {
     pen.styled_text(area.x, area.y, area.width, &pieces);
 }
 
-fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: Rect) {
+fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let theme = *pen.theme;
     let is_spacious = area.height >= 9;
     let mut y = area.y;
     let x = area.x + LABEL_CELLS;
     pen.text(area.x, y, LABEL_CELLS, "Traffic", theme.fg(ColorRole::Dim));
-    let mut pieces = delivery_chips(pen, link.faults, link.held);
+    let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     if link.faults.is_stopped() {
         let back = view.faults.iter().any(|fault| {
             let kinds = [kafkarium_observer::view::FaultKind::Cut, kafkarium_observer::view::FaultKind::Loss];
@@ -152,7 +158,7 @@ fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: R
         }
         pen.text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
         let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
-        pen.repeat(x, y, bar, "─", style);
+        pen.repeat_glyph(x, y, bar, "─", style);
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
         pen.text(x + knob, y, 1, glyphs::ALIVE, theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }));
         let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
@@ -166,7 +172,7 @@ fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: R
 }
 
 /// Both directions with their traffic.
-fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: Rect) {
+fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
     let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultKind::Cut);
@@ -189,7 +195,7 @@ fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area:
         () => "nothing yet",
     };
     let is_dead = |end: BrokerId| is_down(view, end);
-    let (name, other) = (end_name(from, false), end_name(to, false));
+    let (name, other) = (endpoint_name(from, false), endpoint_name(to, false));
     let cells = width(&name).max(width(&other)) + 2;
     for (end, text, x) in [(from, &name, area.x), (to, &other, area.right().saturating_sub(cells))] {
         let (glyph, role) =
@@ -210,7 +216,7 @@ fn draw_arrow(pen: &mut Pen<'_>, line: Rect, label: &str, is_stopped: bool, is_f
     }
     let role = if is_stopped { ColorRole::Dead } else { ColorRole::Sync };
     let style = pen.theme.fg(role);
-    pen.repeat(line.x, line.y, line.width, "─", style);
+    pen.repeat_glyph(line.x, line.y, line.width, "─", style);
     let x = line.x + (line.width - width(label) - 2) / 2;
     pen.text(x, line.y, width(label) + 2, &format!(" {label} "), pen.theme.bold(role));
     let (head, at) = if is_forward { ("►", line.right() - 1) } else { ("◄", line.x) };
@@ -218,14 +224,14 @@ fn draw_arrow(pen: &mut Pen<'_>, line: Rect, label: &str, is_stopped: bool, is_f
 }
 
 /// `12 messages and 3.4 kB a second`.
-fn format_traffic(link: &LinkView) -> String {
+fn format_traffic(link: &NetworkLinkView) -> String {
     match link.traffic {
         None => "–".to_owned(),
         Some(traffic) => {
             let sum = |number: u64| number * 1_000 / traffic.over_ms.max(1);
             let size = format!("{} a second", format_bytes(sum(traffic.bytes)));
             match traffic.messages {
-                Some(messages) => format!("{} and {size}", plural(sum(messages), "message")),
+                Some(messages) => format!("{} and {size}", pluralize(sum(messages), "message")),
                 None => size,
             }
         }
@@ -233,7 +239,7 @@ fn format_traffic(link: &LinkView) -> String {
 }
 
 /// The effects, in sentences. The worst is not the dimmest.
-fn describe_effects(view: &ClusterView, link: &LinkView) -> Vec<(String, ColorRole)> {
+fn describe_effects(view: &ClusterView, link: &NetworkLinkView) -> Vec<(String, ColorRole)> {
     let (from, to) = link.ends;
     let mut lines = Vec::new();
     let down = [from, to].into_iter().find(|end| is_down(view, *end));
@@ -244,10 +250,10 @@ fn describe_effects(view: &ClusterView, link: &LinkView) -> Vec<(String, ColorRo
     let lost = match (link.lost, link.since_ms) {
         (0, _) => String::new(),
         (lost, Some(since)) => {
-            let ago = format_span(view.at_ms.saturating_sub(since));
-            format!(" {} lost in {ago}.", plural(lost, "message"))
+            let ago = format_duration(view.at_ms.saturating_sub(since));
+            format!(" {} lost in {ago}.", pluralize(lost, "message"))
         }
-        (lost, None) => format!(" {} lost.", plural(lost, "message")),
+        (lost, None) => format!(" {} lost.", pluralize(lost, "message")),
     };
     lines.push((format!("{now}{lost}"), ColorRole::Text));
     if from == CLIENTS || to == CLIENTS {
@@ -256,10 +262,10 @@ fn describe_effects(view: &ClusterView, link: &LinkView) -> Vec<(String, ColorRo
     if let Some(at_ms) = link.leaves_isr_at_ms {
         let (follower, leader, copies) =
             if link.copies.in_sync > 0 { (to, from, link.copies) } else { (from, to, link.reverse_copies) };
-        let name = format!("replica.lag.time.max.ms = {}", format_round_span(link.lag_time_max_ms));
+        let name = format!("replica.lag.time.max.ms = {}", format_round_duration(link.lag_time_max_ms));
         let left = at_ms.saturating_sub(view.at_ms);
-        let when = if left == 0 { "now".to_owned() } else { format!("in {}", format_span(left)) };
-        let of = plural(copies.in_sync.into(), "partition");
+        let when = if left == 0 { "now".to_owned() } else { format!("in {}", format_duration(left)) };
+        let of = pluralize(copies.in_sync.into(), "partition");
         let text = format!(
             "{follower} cannot fetch from {leader}, so it leaves the ISR of the {of} {leader} leads {when} ({name})."
         );
@@ -282,11 +288,15 @@ fn describe_effects(view: &ClusterView, link: &LinkView) -> Vec<(String, ColorRo
     lines
 }
 
-fn describe_replication(copies: LinkReplication, leader: BrokerId, follower: BrokerId) -> Option<(String, ColorRole)> {
+fn describe_replication(
+    copies: LinkReplicationStats,
+    leader: BrokerId,
+    follower: BrokerId,
+) -> Option<(String, ColorRole)> {
     if copies.partitions == 0 {
         return None;
     }
-    let all = plural(copies.partitions.into(), "partition");
+    let all = pluralize(copies.partitions.into(), "partition");
     let (text, role) = if copies.in_sync == copies.partitions {
         (format!("{follower} follows {leader} in {all}, in sync in all."), ColorRole::Dim)
     } else {

@@ -4,9 +4,9 @@
 
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::format_span;
+use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
@@ -18,7 +18,7 @@ const NAME_CELLS: u16 = 11;
 
 /// The position of each link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct LinkGrid {
+pub(super) struct LinkMatrixLayout {
     area: Rect,
     from: Vec<BrokerId>,
     to: Vec<BrokerId>,
@@ -28,10 +28,10 @@ pub(super) struct LinkGrid {
     more: [bool; 4],
 }
 
-impl LinkGrid {
-    pub(super) fn new(model: &Model, view: &ClusterView, area: Rect) -> LinkGrid {
-        let ends = link_ends(view);
-        let chosen = selected_ends(model);
+impl LinkMatrixLayout {
+    pub(super) fn new(model: &Model, view: &ClusterView, area: Rect) -> LinkMatrixLayout {
+        let ends = link_endpoints(view);
+        let chosen = selected_endpoints(model);
         let count = ends.len();
         let index = |end: BrokerId| ends.iter().position(|other| *other == end).unwrap_or(0);
         let available = area.width.saturating_sub(NAME_CELLS);
@@ -43,7 +43,7 @@ impl LinkGrid {
         let rows = (height / u16::try_from(count).unwrap_or(u16::MAX).max(1)).clamp(1, 3);
         let shown = usize::from(height / rows);
         let above = chosen.map_or(0, |(from, _)| (index(from) + 1).saturating_sub(shown));
-        LinkGrid {
+        LinkMatrixLayout {
             area,
             from: ends.iter().skip(above).take(shown).copied().collect(),
             to: ends.iter().skip(left).take(fit).copied().collect(),
@@ -54,7 +54,7 @@ impl LinkGrid {
     }
 
     /// The cell of a link, by row and column.
-    fn cell(&self, row: usize, column: usize) -> Rect {
+    fn cell_area(&self, row: usize, column: usize) -> Rect {
         let step = |index: usize, cells: u16| u16::try_from(index).unwrap_or(u16::MAX).saturating_mul(cells);
         Rect {
             x: self.area.x + NAME_CELLS + step(column, self.step),
@@ -77,8 +77,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
         return;
     }
     let theme = pen.theme;
-    let grid = LinkGrid::new(model, view, area);
-    let chosen = selected_ends(model);
+    let grid = LinkMatrixLayout::new(model, view, area);
+    let chosen = selected_endpoints(model);
     let [left, right, above, below] = grid.more;
     let corner = if left { "FROM  ‹ TO" } else { "FROM  TO ▸" };
     pen.text(area.x, area.y, NAME_CELLS, corner, theme.fg(ColorRole::Faint));
@@ -88,23 +88,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
         () => theme.bold(ColorRole::Text),
     };
     for (column, to) in grid.to.iter().enumerate() {
-        let cell = grid.cell(0, column);
-        pen.text(cell.x, area.y, cell.width, &end_name(*to, grid.step > 10), style(*to));
+        let cell = grid.cell_area(0, column);
+        pen.text(cell.x, area.y, cell.width, &endpoint_name(*to, grid.step > 10), style(*to));
     }
     if right {
         pen.text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(ColorRole::Faint));
     }
     for (row, from) in grid.from.iter().enumerate() {
-        let y = grid.cell(row, 0).y;
-        pen.text(area.x, y, NAME_CELLS, &end_name(*from, true), style(*from));
+        let y = grid.cell_area(row, 0).y;
+        pen.text(area.x, y, NAME_CELLS, &endpoint_name(*from, true), style(*from));
         let is_edge = (row == 0 && above) || (row + 1 == grid.from.len() && below);
         if is_edge {
             pen.text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(ColorRole::Faint));
         }
         for (column, to) in grid.to.iter().enumerate() {
-            let cell = grid.cell(row, column);
+            let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
-                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, Background::Raised);
+                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, BackgroundRole::Raised);
                 for y in cell.y..cell.bottom() {
                     pen.text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }
@@ -133,7 +133,7 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
     let text = if width(&text) > cell.width { text.replacen(' ', "", 1) } else { text };
     pen.text(cell.x, cell.y, cell.width, &truncate_middle(&text, cell.width), theme.bold(role));
     if cell.height > 1 {
-        let ago = format_span(view.at_ms.saturating_sub(first.since_ms));
+        let ago = format_duration(view.at_ms.saturating_sub(first.since_ms));
         let second = faults.next().map(|fault| fault_label(fault).0).unwrap_or(ago);
         pen.text(cell.x, cell.y + 1, cell.width, &truncate_middle(&second, cell.width), theme.fg(ColorRole::Dim));
     } else if faults.next().is_some() && width(&text) + 1 < cell.width {
@@ -143,27 +143,27 @@ fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, Broker
 
 /// `✕ cut`, `≈ +120ms`: a link's fault without the link's name.
 fn fault_label(fault: &ActiveFault) -> (String, ColorRole) {
-    let (glyph, role) = fault_mark(fault.kind);
+    let (glyph, role) = fault_glyph(fault.kind);
     // `link 1 ⇄ 3 cut`: four words name the link.
     let effect = fault.text.splitn(5, ' ').nth(4).unwrap_or(&fault.text);
     (format!("{glyph} {}", effect.trim_start_matches("loses ")), role)
 }
 
 /// The ends of links: the brokers in order, then the clients.
-pub(super) fn link_ends(view: &ClusterView) -> Vec<BrokerId> {
+pub(super) fn link_endpoints(view: &ClusterView) -> Vec<BrokerId> {
     view.brokers.iter().map(|card| card.id).chain([CLIENTS]).collect()
 }
 
 /// The selected link, its sender first.
-pub(super) fn selected_ends(model: &Model) -> Option<(BrokerId, BrokerId)> {
-    let ends = link_ends(&model.view);
+pub(super) fn selected_endpoints(model: &Model) -> Option<(BrokerId, BrokerId)> {
+    let ends = link_endpoints(&model.view);
     let has = |end: Option<BrokerId>| end.filter(|end| ends.contains(end));
     let first = *ends.first().filter(|_| ends.len() > 1)?;
     Some((has(model.faults.from).unwrap_or(first), has(model.faults.to).unwrap_or(ends[1])))
 }
 
 /// `3`, `clients`: an end of a link as the matrix names it.
-pub(super) fn end_name(end: BrokerId, is_long: bool) -> String {
+pub(super) fn endpoint_name(end: BrokerId, is_long: bool) -> String {
     match (end == CLIENTS, is_long) {
         (true, _) => "clients".to_owned(),
         (false, true) => format!("broker {end}"),
@@ -172,7 +172,7 @@ pub(super) fn end_name(end: BrokerId, is_long: bool) -> String {
 }
 
 /// The symbol and role of a kind of fault.
-pub(super) fn fault_mark(kind: FaultKind) -> (&'static str, ColorRole) {
+pub(super) fn fault_glyph(kind: FaultKind) -> (&'static str, ColorRole) {
     match kind {
         FaultKind::Down | FaultKind::Cut | FaultKind::Disk | FaultKind::Access => (glyphs::DEAD, ColorRole::Dead),
         FaultKind::Suspended => (glyphs::HALTED, ColorRole::Lag),

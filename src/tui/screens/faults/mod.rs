@@ -15,18 +15,20 @@ pub use state::{FaultsPane, FaultsScreen};
 pub(crate) use update::open_save_form;
 
 use super::ScreenSpec;
-use crate::keymap::{KeyTable, key};
-use kafkarium_observer::view::FaultsRequest;
+use crate::keymap::{ScreenKeymap, key};
+use kafkarium_observer::view::FaultsViewRequest;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Faults screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Faults",
     tab: key("7", "links and faults", update::open),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
-        want.faults =
-            Some(FaultsRequest { link: matrix::selected_ends(model), line: side_panel::forecast_command(model) });
+        want.faults = Some(FaultsViewRequest {
+            link: matrix::selected_endpoints(model),
+            line: side_panel::forecast_command(model),
+        });
     },
     on_cluster_change: |model| model.faults = FaultsScreen::default(),
     on_move: update::on_move,

@@ -4,17 +4,17 @@
 //! omitted items.
 
 use super::FaultsPane;
-use super::matrix::fault_mark;
+use super::matrix::fault_glyph;
 use crate::glyphs;
 use crate::keymap::key_for_command;
-use crate::list::first_visible;
+use crate::list::scroll_offset_for;
 use crate::model::Model;
-use crate::numbers::{format_count, format_span, plural};
+use crate::numbers::{format_count, format_duration, pluralize};
 use crate::overlays::palette;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::update::changes;
-use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
+use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, EffectSeverity, ImpactItem, ImpactKind};
 use ratatui::layout::Rect;
 
 /// Cells for a key and for its word.
@@ -116,14 +116,14 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
     };
     let available = usize::from(area.bottom().saturating_sub(y));
     // If not all fit, the worst points stay.
-    let mut points: Vec<&ImpactPoint> = outlook.points.iter().collect();
+    let mut points: Vec<&ImpactItem> = outlook.points.iter().collect();
     while points.len() > available.max(1) {
         let least =
-            points.iter().enumerate().min_by_key(|(_, point)| point_priority(point.kind)).map_or(0, |(at, _)| at);
+            points.iter().enumerate().min_by_key(|(_, point)| impact_priority(point.kind)).map_or(0, |(at, _)| at);
         points.remove(least);
     }
     for (point, rows) in points.iter().zip(allocate_rows(&points, area.width, available)) {
-        y = draw_point(pen, point, Rect { y, height: rows, ..area });
+        y = draw_impact_point(pen, point, Rect { y, height: rows, ..area });
         if y >= area.bottom() {
             return;
         }
@@ -131,12 +131,12 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
 }
 
 /// The rows of each point: one each, and the others in turn, the worst point first.
-fn allocate_rows(points: &[&ImpactPoint], width: u16, available: usize) -> Vec<u16> {
+fn allocate_rows(points: &[&ImpactItem], width: u16, available: usize) -> Vec<u16> {
     let wanted: Vec<u16> =
-        points.iter().map(|point| u16::try_from(wrap_point(point, width).len()).unwrap_or(1).max(1)).collect();
+        points.iter().map(|point| u16::try_from(wrap_impact_point(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
     let mut order: Vec<usize> = (0..points.len()).collect();
-    order.sort_by_key(|at| std::cmp::Reverse(point_priority(points[*at].kind)));
+    order.sort_by_key(|at| std::cmp::Reverse(impact_priority(points[*at].kind)));
     let mut left = available.saturating_sub(points.len());
     while let Some(at) = order.iter().copied().filter(|at| rows[*at] < wanted[*at]).min_by_key(|at| rows[*at])
         && left > 0
@@ -148,31 +148,31 @@ fn allocate_rows(points: &[&ImpactPoint], width: u16, available: usize) -> Vec<u
 }
 
 /// The number before the text of a point.
-fn count_prefix(point: &ImpactPoint) -> String {
+fn count_prefix(point: &ImpactItem) -> String {
     point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
 }
 
-fn wrap_point(point: &ImpactPoint, cells: u16) -> Vec<String> {
+fn wrap_impact_point(point: &ImpactItem, cells: u16) -> Vec<String> {
     wrap(&point.text, cells.saturating_sub(3 + width(&count_prefix(point))))
 }
 
 /// The severity of a point, of 100.
-fn point_priority(kind: ImpactKind) -> u8 {
+fn impact_priority(kind: ImpactKind) -> u8 {
     match kind {
         ImpactKind::Offline | ImpactKind::NoQuorum => 100,
-        ImpactKind::Other(Severity::Refused | Severity::Severe) => 95,
+        ImpactKind::Other(EffectSeverity::Refused | EffectSeverity::Severe) => 95,
         ImpactKind::BelowMin => 90,
         ImpactKind::AtRisk => 80,
         ImpactKind::Unknown => 70,
         ImpactKind::NewLeader => 60,
-        ImpactKind::Other(Severity::Notice) => 50,
+        ImpactKind::Other(EffectSeverity::Notice) => 50,
         ImpactKind::Quorum => 40,
         ImpactKind::FewerReplicas => 30,
-        ImpactKind::Other(Severity::Harmless) => 10,
+        ImpactKind::Other(EffectSeverity::Harmless) => 10,
     }
 }
 
-fn draw_point(pen: &mut Pen<'_>, point: &ImpactPoint, area: Rect) -> u16 {
+fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
     let theme = *pen.theme;
     let (glyph, role, text) = match point.kind {
         ImpactKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
@@ -190,7 +190,7 @@ fn draw_point(pen: &mut Pen<'_>, point: &ImpactPoint, area: Rect) -> u16 {
     let head = 2 + width(&number);
     pen.text(area.x, area.y, 2, glyph, theme.bold(role));
     pen.text(area.x + 2, area.y, head, &number, theme.bold(role));
-    let mut lines = wrap_point(point, area.width);
+    let mut lines = wrap_impact_point(point, area.width);
     let rows = usize::from(area.height);
     if lines.len() > rows && rows > 0 {
         lines[rows - 1].push('…');
@@ -205,7 +205,7 @@ fn draw_point(pen: &mut Pen<'_>, point: &ImpactPoint, area: Rect) -> u16 {
 
 /// The selected fault of the list.
 pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option<&'a ActiveFault> {
-    view.faults.get(model.faults.active.index_among(view.faults.iter().map(|fault| &fault.text)))
+    view.faults.get(model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.text)))
 }
 
 /// The first visible fault, and the number of visible ones: the selected one is among them.
@@ -215,8 +215,8 @@ pub(super) fn visible_faults(model: &Model, view: &ClusterView, rows: u16) -> (u
         return (0, all);
     }
     let shown = rows.saturating_sub(1).max(1);
-    let index = model.faults.active.index_among(view.faults.iter().map(|fault| &fault.text));
-    (first_visible(0, index, shown), shown)
+    let index = model.faults.active.selected_index_in(view.faults.iter().map(|fault| &fault.text));
+    (scroll_offset_for(0, index, shown), shown)
 }
 
 /// The active faults, the newest first.
@@ -233,12 +233,12 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     for fault in view.faults.iter().skip(skip).take(shown) {
         if chosen == Some(&fault.text) {
             let left = area.x.saturating_sub(1);
-            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, Background::Selection);
+            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, BackgroundRole::Selection);
             pen.text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
-        let (glyph, role) = fault_mark(fault.kind);
+        let (glyph, role) = fault_glyph(fault.kind);
         pen.text(area.x, y, 2, glyph, theme.bold(role));
-        let ago = format!("{} ago", format_span(view.at_ms.saturating_sub(fault.since_ms)));
+        let ago = format!("{} ago", format_duration(view.at_ms.saturating_sub(fault.since_ms)));
         let until = pen.text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));
         let cells = until.saturating_sub(area.x + 3);
         pen.text(area.x + 2, y, cells, &truncate_middle(&fault.text, cells), theme.fg(ColorRole::Text));
@@ -250,7 +250,7 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
             area.x,
             y,
             area.width,
-            &format!("and {}", plural(hidden as u64, "more fault")),
+            &format!("and {}", pluralize(hidden as u64, "more fault")),
             theme.fg(ColorRole::Dim),
         );
         return;
@@ -274,8 +274,8 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
 
 /// The line of the forecast: the one that waits for a second key press, else the kill (or start) of the broker.
 pub(super) fn forecast_command(model: &Model) -> Option<String> {
-    if let Some(armed) = &model.pending_confirm {
-        return Some(armed.forecast.line.clone());
+    if let Some(pending) = &model.pending_confirm {
+        return Some(pending.forecast.line.clone());
     }
-    changes::selected_broker(model).map(|card| changes::kill_or_start(&card))
+    changes::selected_broker(model).map(|card| changes::kill_or_start_command(&card))
 }

@@ -4,16 +4,16 @@
 //! language.
 
 use super::FaultsPane;
-use super::matrix::{link_ends, selected_ends};
-use super::view::{Hit, active_faults, hit_test};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use super::matrix::{link_endpoints, selected_endpoints};
+use super::view::{FaultsClickTarget, active_faults, hit_test};
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::Overlay;
-use crate::overlays::fault_form::{FaultForm, FormSubject};
-use crate::screens::{Click, Screen, Wheel};
-use crate::update::{changes, dismiss};
+use crate::overlays::Dialog;
+use crate::overlays::fault_form::{CommandForm, CommandFormKind};
+use crate::screens::{MouseClick, MouseWheel, Screen};
+use crate::update::{changes, dismiss_notices};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_link_end;
 use kafkarium_observer::view::{BrokerCard, BrokerId};
@@ -32,7 +32,7 @@ pub(super) fn cycle_pane(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
 /// One step up. The effect of a key is shown beside the links, so it stays.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     if !model.toasts.is_empty() {
-        dismiss(model);
+        dismiss_notices(model);
     } else if std::mem::take(&mut model.faults.pane) == FaultsPane::Links {
         model.screen = Screen::Cluster;
     }
@@ -64,7 +64,7 @@ fn selected_broker(model: &Model) -> Option<BrokerCard> {
 
 /// The selected link, if its ends differ.
 fn selected_link(model: &Model) -> Option<(BrokerId, BrokerId)> {
-    selected_ends(model).filter(|(from, to)| from != to && model.view.host.can.faults)
+    selected_endpoints(model).filter(|(from, to)| from != to && model.view.host.can.faults)
 }
 
 /// Cuts the link from its sender to its receiver.
@@ -99,39 +99,39 @@ pub(super) fn edit_loss(model: &mut Model) -> Vec<Cmd> {
 
 fn edit_link(model: &mut Model, label: &str) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
-    let form = FaultForm::new(FormSubject::Link(from, to), &model.view).with_focus(label);
+    let form = CommandForm::new(CommandFormKind::Link(from, to), &model.view).with_focus(label);
     changes::open_fault_form(model, form)
 }
 
 /// Opens the form for a slow disk.
-pub(super) fn slow_disk(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, FormSubject::SlowDisk)
+pub(super) fn open_slow_disk_form(model: &mut Model) -> Vec<Cmd> {
+    open_broker_form(model, CommandFormKind::SlowDisk)
 }
 
 /// Opens the form for a damaged log.
-pub(super) fn corrupt_disk(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, FormSubject::Corrupt)
+pub(super) fn open_corrupt_form(model: &mut Model) -> Vec<Cmd> {
+    open_broker_form(model, CommandFormKind::Corrupt)
 }
 
 /// Opens the form for a skewed clock.
-pub(super) fn skew_clock(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, FormSubject::Skew)
+pub(super) fn open_skew_form(model: &mut Model) -> Vec<Cmd> {
+    open_broker_form(model, CommandFormKind::Skew)
 }
 
-fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> FormSubject) -> Vec<Cmd> {
+fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> CommandFormKind) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
-    let form = FaultForm::new(subject(card.id), &model.view);
+    let form = CommandForm::new(subject(card.id), &model.view);
     changes::open_fault_form(model, form)
 }
 
 /// Fills a disk after the effect was shown, or heals a full one.
-pub(super) fn fill_disk(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_disk_full(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     if card.faults.iter().any(|chip| chip.text == "full") {
         return vec![Cmd::Run(format!("disk heal {}", card.id))];
     }
     let line = format!("disk full {}", card.id);
-    if model.pending_confirm.as_ref().is_some_and(|armed| armed.forecast.line == line) {
+    if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
         model.pending_confirm = None;
         return vec![Cmd::Run(line)];
     }
@@ -166,7 +166,7 @@ fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
 fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
-    let mut items = changes::broker_items(&card);
+    let mut items = changes::broker_menu_items(&card);
     if !card.state.is_dead() {
         items.extend([
             changes::menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
@@ -195,15 +195,15 @@ fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
     changes::open_menu(model, fault.text.clone(), items)
 }
 
-/// Opens the form that saves the latest commands as a demo.
+/// Opens the form that saves the latest commands as a lesson.
 pub(crate) fn open_save_form(model: &mut Model) {
-    let form = FaultForm::new(FormSubject::Save, &model.view);
-    model.overlays.push(Overlay::Fault(Box::new(form)));
+    let form = CommandForm::new(CommandFormKind::Save, &model.view);
+    model.overlays.push(Dialog::Fault(Box::new(form)));
 }
 
 /// A key of movement: along the links, the brokers, or the faults.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    if matches!(to, ListMove::PageUp | ListMove::PageDown) {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    if matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) {
         return Vec::new();
     }
     match model.faults.pane {
@@ -211,25 +211,25 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
         FaultsPane::Broker => {
             return changes::select_adjacent_broker(
                 model,
-                matches!(to, ListMove::Right | ListMove::Down | ListMove::Last),
+                matches!(to, SelectionMove::Right | SelectionMove::Down | SelectionMove::Last),
             );
         }
         FaultsPane::Active => {
             let view = Arc::clone(&model.view);
-            model.faults.active.move_among(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
+            model.faults.active.move_within(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
         }
     }
     Vec::new()
 }
 
 /// Moves the selection. The keys of brokers act on the sender.
-fn select_link(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    let Some((from, receiver)) = selected_ends(model) else { return Vec::new() };
-    let ends = link_ends(&model.view);
+fn select_link(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    let Some((from, receiver)) = selected_endpoints(model) else { return Vec::new() };
+    let ends = link_endpoints(&model.view);
     let beside =
         |end: BrokerId| ends[to.apply(ends.iter().position(|other| *other == end).unwrap_or(0), ends.len(), 1)];
     let (from, receiver) = match to {
-        ListMove::Left | ListMove::Right => (from, beside(receiver)),
+        SelectionMove::Left | SelectionMove::Right => (from, beside(receiver)),
         _ => (beside(from), receiver),
     };
     (model.faults.from, model.faults.to) = (Some(from), Some(receiver));
@@ -239,10 +239,11 @@ fn select_link(model: &mut Model, to: ListMove) -> Vec<Cmd> {
 /// Opens the screen on a link of the selected broker.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Faults;
-    if let (Some(broker), Some((from, to))) = (model.cluster.broker, selected_ends(model))
+    if let (Some(broker), Some((from, to))) = (model.cluster.broker, selected_endpoints(model))
         && broker != if from == CLIENTS { to } else { from }
     {
-        let other = if to == broker { link_ends(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
+        let other =
+            if to == broker { link_endpoints(&model.view).into_iter().find(|end| *end != broker) } else { Some(to) };
         (model.faults.from, model.faults.to) = (Some(broker), other);
     }
     select_link_broker(model)
@@ -250,40 +251,40 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
 
 /// The keys act on the sender of the selected link, or on its receiver if clients send.
 fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
-    let Some((from, to)) = selected_ends(model) else { return Vec::new() };
+    let Some((from, to)) = selected_endpoints(model) else { return Vec::new() };
     let broker = if from == CLIENTS { to } else { from };
     model.cluster.broker = Some(broker).filter(|broker| *broker != CLIENTS);
     changes::preview_selected(model)
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let (pane, cmds) = match hit_test(model, &view, frame, click.at) {
-        Hit::Nothing => return None,
-        Hit::Link(from, to) => {
-            let is_other = selected_ends(model) != Some((from, to));
+        FaultsClickTarget::Nothing => return None,
+        FaultsClickTarget::Link(from, to) => {
+            let is_other = selected_endpoints(model) != Some((from, to));
             (model.faults.from, model.faults.to) = (Some(from), Some(to));
             (FaultsPane::Links, if is_other { select_link_broker(model) } else { Vec::new() })
         }
-        Hit::Fault(fault) => {
+        FaultsClickTarget::Fault(fault) => {
             model.faults.active.selected = Some(fault);
             (FaultsPane::Active, Vec::new())
         }
-        Hit::Pane(pane) => (pane, Vec::new()),
+        FaultsClickTarget::Pane(pane) => (pane, Vec::new()),
     };
     model.faults.pane = pane;
     Some(if click.is_double { open_selected(model) } else { cmds })
 }
 
 /// The wheel moves the list below it.
-pub(super) fn on_wheel(model: &mut Model, frame: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
+pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     model.faults.pane = match hit_test(model, &view, frame, wheel.at) {
-        Hit::Link(..) => FaultsPane::Links,
-        Hit::Fault(_) => FaultsPane::Active,
-        Hit::Pane(pane) => pane,
-        Hit::Nothing => return Vec::new(),
+        FaultsClickTarget::Link(..) => FaultsPane::Links,
+        FaultsClickTarget::Fault(_) => FaultsPane::Active,
+        FaultsClickTarget::Pane(pane) => pane,
+        FaultsClickTarget::Nothing => return Vec::new(),
     };
     on_move(model, wheel.to_move())
 }

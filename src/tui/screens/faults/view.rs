@@ -15,7 +15,7 @@
 
 use super::layout::{FaultsLayout, inner_area};
 use super::{FaultsPane, link, matrix, side_panel};
-use crate::layout::FrameLayout;
+use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled};
 use crate::theme::ColorRole;
@@ -26,7 +26,7 @@ pub(super) use side_panel::selected_fault as active_faults;
 
 /// The target of a click.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Hit {
+pub(super) enum FaultsClickTarget {
     /// A link of the matrix.
     Link(BrokerId, BrokerId),
     /// A fault of the list, by its text.
@@ -38,16 +38,23 @@ pub(super) enum Hit {
 }
 
 /// The target at a cell.
-pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
+pub(super) fn hit_test(
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> FaultsClickTarget {
     let panels = FaultsLayout::new(frame, view);
     let is_in = |area: Rect| area.contains(ratatui::layout::Position { x, y });
     if is_in(panels.links) {
-        let grid = matrix::LinkGrid::new(model, view, inner_area(panels, panels.links));
-        return grid.link_at(x, y).map_or(Hit::Pane(FaultsPane::Links), |(from, to)| Hit::Link(from, to));
+        let grid = matrix::LinkMatrixLayout::new(model, view, inner_area(panels, panels.links));
+        return grid
+            .link_at(x, y)
+            .map_or(FaultsClickTarget::Pane(FaultsPane::Links), |(from, to)| FaultsClickTarget::Link(from, to));
     }
     match () {
-        () if is_in(panels.link) => Hit::Pane(FaultsPane::Links),
-        () if is_in(panels.broker) => Hit::Pane(FaultsPane::Broker),
+        () if is_in(panels.link) => FaultsClickTarget::Pane(FaultsPane::Links),
+        () if is_in(panels.broker) => FaultsClickTarget::Pane(FaultsPane::Broker),
         () if is_in(panels.active) => {
             let area = inner_area(panels, panels.active);
             let first = if panels.framed { area.y } else { area.y + 1 };
@@ -55,20 +62,22 @@ pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, (x
             let (skip, shown) = side_panel::visible_faults(model, view, rows);
             let row = y.checked_sub(first).map(usize::from);
             let fault = row.and_then(|row| view.faults.iter().skip(skip).take(shown).nth(row));
-            fault.map_or(Hit::Pane(FaultsPane::Active), |fault| Hit::Fault(fault.text.clone()))
+            fault.map_or(FaultsClickTarget::Pane(FaultsPane::Active), |fault| {
+                FaultsClickTarget::Fault(fault.text.clone())
+            })
         }
-        () => Hit::Nothing,
+        () => FaultsClickTarget::Nothing,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let panels = FaultsLayout::new(frame, view);
     let has_focus = |pane| model.faults.pane == pane;
     let theme = *pen.theme;
     if panels.framed {
-        let facts = [styled("row sends to column", theme.fg(ColorRole::Dim))];
-        pen.draw_pane(panels.links, "Links", &facts, has_focus(FaultsPane::Links));
+        let details = [styled("row sends to column", theme.fg(ColorRole::Dim))];
+        pen.draw_pane(panels.links, "Links", &details, has_focus(FaultsPane::Links));
     }
     matrix::draw(pen, model, view, inner_area(panels, panels.links));
     if panels.link.height > 1 {
@@ -77,8 +86,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     if panels.framed {
         let card = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker);
         let title = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
-        let facts = theme.key_hint(if has_focus(FaultsPane::Broker) { "h l" } else { "Tab" }, " other broker");
-        pen.draw_pane(panels.broker, &title, &facts, has_focus(FaultsPane::Broker));
+        let details = theme.key_hint(if has_focus(FaultsPane::Broker) { "h l" } else { "Tab" }, " other broker");
+        pen.draw_pane(panels.broker, &title, &details, has_focus(FaultsPane::Broker));
         side_panel::draw_actions(pen, model, view, inner_area(panels, panels.broker));
     } else {
         side_panel::draw_forecast(pen, model, view, panels.broker);

@@ -5,66 +5,67 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::headline::sentence::{Headline, HeadlineLevel, headline, plain, strong, waiting};
-use crate::numbers::{format_span, plural};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting};
+use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
 
 /// A transaction that is open longer is worth a headline, in milliseconds.
 const LONG_TRANSACTION_MS: u64 = 10_000;
 
 /// Returns a headline if a transaction has been open for a long time.
-pub(crate) fn open_transaction(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let groups = view.groups.as_ref()?;
     let (row, open) =
         groups.transactions.iter().find_map(|row| Some((row, row.open.filter(|open| !open.is_ending)?)))?;
     if open.for_ms < LONG_TRANSACTION_MS {
         return None;
     }
-    let since = format!("{} has had a transaction open for {}. ", row.id, format_span(open.for_ms));
-    let left = format_span(open.timeout_ms.saturating_sub(open.for_ms) / 1_000 * 1_000);
-    let waits_for = format!("Consumers with read_committed wait in {}.", plural(open.partitions as u64, "partition"));
+    let since = format!("{} has had a transaction open for {}. ", row.id, format_duration(open.for_ms));
+    let left = format_duration(open.timeout_ms.saturating_sub(open.for_ms) / 1_000 * 1_000);
+    let waits_for =
+        format!("Consumers with read_committed wait in {}.", pluralize(open.partitions as u64, "partition"));
     Some(
         headline(
             "OPEN TRANSACTION",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![waiting(since.clone())],
                 vec![waiting(since.clone()), plain("Consumers with read_committed wait.")],
                 vec![waiting(since), plain(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
-        .about(ExplainSubject::Transaction(row.id.clone())),
+        .subject(ExplainSubject::Transaction(row.id.clone())),
     )
 }
 
 /// The state of the visible group, if it is worth a headline.
-pub(crate) fn for_selected_group(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn for_selected_group(view: &ClusterView) -> Option<StatusHeadline> {
     let group = view.groups.as_ref()?.detail.as_deref()?;
     let state_headline = match group.state {
         GroupState::NoCoordinator => no_coordinator_headline(group),
         GroupState::Preparing => preparing_headline(view, group),
         GroupState::Completing => completing_headline(group),
         GroupState::Assigning | GroupState::Reconciling => reconciling_headline(group),
-        GroupState::Stable => stuck_headline(&group.stuck(view.at_ms)?),
+        GroupState::Stable => stuck_headline(&group.stuck_summary(view.at_ms)?),
         GroupState::Empty => return None,
     };
-    Some(state_headline.about(ExplainSubject::Group(group.name.clone())))
+    Some(state_headline.subject(ExplainSubject::Group(group.name.clone())))
 }
 
 /// The group without progress for the longest time, on every screen.
-pub(crate) fn stuck_group(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn find_stuck_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let stuck = view.health.stuck.as_ref()?;
-    Some(stuck_headline(stuck).about(ExplainSubject::Group(stuck.name.clone())))
+    Some(stuck_headline(stuck).subject(ExplainSubject::Group(stuck.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
-fn stuck_headline(stuck: &StuckGroup) -> Headline {
+fn stuck_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
-    let (ago, behind) = (format_span(stuck.stalled_ms), plural(stuck.behind, "record"));
+    let (ago, behind) = (format_duration(stuck.stalled_ms), pluralize(stuck.behind, "record"));
     let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
     headline(
         "COMMITS NOTHING",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![waiting(format!("{name} has committed nothing for {ago}."))],
             vec![
@@ -79,12 +80,12 @@ fn stuck_headline(stuck: &StuckGroup) -> Headline {
     )
 }
 
-fn no_coordinator_headline(group: &GroupDetail) -> Headline {
+fn no_coordinator_headline(group: &GroupDetail) -> StatusHeadline {
     let (name, broker) = (&group.name, group.coordinator);
     let lost = format!("{name} lost its coordinator with broker {broker}.");
     headline(
         "NO COORDINATOR",
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![strong(lost.clone())],
             vec![strong(lost.clone()), plain(" Its members keep reading, and cannot commit.")],
@@ -107,20 +108,20 @@ fn rebalance_cause(group: &GroupDetail) -> String {
     })
 }
 
-fn pause_text(group: &GroupDetail) -> &'static str {
+fn rebalance_pause_text(group: &GroupDetail) -> &'static str {
     if group.reads_during_rebalance { "Partitions that stay are read" } else { "Reading is paused" }
 }
 
-fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> Headline {
+fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline {
     let (name, all) = (&group.name, group.members.len());
     let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
     let have = if joined == 1 { "has" } else { "have" };
-    let left = group.state_ends_ms.map(|ends| format_span(ends.saturating_sub(view.at_ms)));
+    let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
     let at_most = left.map_or_else(String::new, |left| format!(", for {left} at most"));
     let cause = rebalance_cause(group);
     headline(
         "REBALANCING",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![strong(format!("{name} rebalances: ")), waiting(format!("{joined} of {all} joined."))],
             vec![
@@ -130,18 +131,18 @@ fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> Headline {
             vec![
                 strong(format!("{name}: {cause}. ")),
                 waiting(format!("{joined} of {all} members {have} joined again. ")),
-                plain(format!("{}{at_most}.", pause_text(group))),
+                plain(format!("{}{at_most}.", rebalance_pause_text(group))),
             ],
         ],
     )
 }
 
-fn completing_headline(group: &GroupDetail) -> Headline {
+fn completing_headline(group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
-    let members = plural(group.members.len() as u64, "member");
+    let members = pluralize(group.members.len() as u64, "member");
     headline(
         "REBALANCING",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![strong(format!("{name} rebalances: ")), waiting("its leader assigns.")],
             vec![
@@ -151,20 +152,20 @@ fn completing_headline(group: &GroupDetail) -> Headline {
             vec![
                 strong(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting(format!("The leader of its {members} assigns the partitions. ")),
-                plain(format!("{}.", pause_text(group))),
+                plain(format!("{}.", rebalance_pause_text(group))),
             ],
         ],
     )
 }
 
-fn reconciling_headline(group: &GroupDetail) -> Headline {
+fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let awaited: usize = group.members.iter().map(|member| member.pending_assignment.len()).sum();
-    let partitions = plural(awaited as u64, "partition");
+    let partitions = pluralize(awaited as u64, "partition");
     let are = if awaited == 1 { "is" } else { "are" };
     headline(
         "REBALANCING",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![strong(format!("{name}: ")), waiting(format!("{partitions} on the way."))],
             vec![

@@ -2,7 +2,7 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, Requirement, help_only, key, pause_hint_at};
+use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, help_only, key, pause_hint_at};
 use crate::model::Model;
 
 /// The key bindings of this screen.
@@ -21,26 +21,28 @@ pub(super) const KEYS: &[KeyBinding] = &[
         Members => "detail",
         Partitions => "x-ray",
     }),
-    key("p", "pause, resume a consumer", update::toggle_pause)
-        .needs(Requirement::Cluster)
+    key("p", "pause, resume a consumer", update::toggle_consumer_pause)
+        .requires(HostCapability::Cluster)
         .present_only()
         .hint(6, "p", pause_hint),
-    key("R", "reset offsets", update::reset_offsets)
-        .needs(Requirement::Change)
-        .present_only()
-        .hint(4, "R", |model| outside_pane(model, Members, "reset offsets")),
-    key("D", "delete the group", update::delete_group).needs(Requirement::Change).present_only().hint(
+    key("R", "reset offsets", update::prompt_reset_offsets).requires(HostCapability::Change).present_only().hint(
+        4,
+        "R",
+        |model| hint_outside_pane(model, Members, "reset offsets"),
+    ),
+    key("D", "delete the group", update::prompt_delete_group).requires(HostCapability::Change).present_only().hint(
         5,
         "D",
-        |model| in_pane(model, List, "delete"),
+        |model| hint_in_pane(model, List, "delete"),
     ),
     key("s", "sort by lag", update::toggle_sort)
-        .hint(8, "s", |model| in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
-    key("/", "filter", update::open_filter).hint(7, "/", |model| in_pane(model, List, "filter")),
-    key("x", "all actions", update::open_actions)
-        .needs(Requirement::Cluster)
-        .present_only()
-        .hint(9, "x", |model| in_pane(model, Members, "actions")),
+        .hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
+    key("/", "filter", update::open_filter).hint(7, "/", |model| hint_in_pane(model, List, "filter")),
+    key("x", "all actions", update::open_actions).requires(HostCapability::Cluster).present_only().hint(
+        9,
+        "x",
+        |model| hint_in_pane(model, Members, "actions"),
+    ),
     CONSUME,
     NEW_TOPIC,
     pause_hint_at(10),
@@ -52,12 +54,12 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 /// Returns the hint if `pane` has the focus, else an empty text.
-fn in_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
+fn hint_in_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
     if model.groups.pane == pane { word } else { "" }
 }
 
 /// Returns the hint if another pane than `pane` has the focus, else an empty text.
-fn outside_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
+fn hint_outside_pane(model: &Model, pane: GroupsPane, word: &'static str) -> &'static str {
     if model.groups.pane == pane { "" } else { word }
 }
 

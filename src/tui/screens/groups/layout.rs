@@ -3,11 +3,11 @@
 //! Invariants: drawing and clicks use the same function.
 
 use super::{GroupsPane, GroupsScreen};
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::list::{VisibleRange, visible_range};
 use crate::pen::width;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium_observer::view::{GroupDetail, GroupPartition, GroupsView, PartitionName, SharePartitionView};
+use kafkarium_observer::view::{GroupDetail, GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ impl GroupsLayout {
         screen: &GroupsScreen,
         groups: &GroupsView,
         group: &GroupDetail,
-        frame: FrameLayout,
+        frame: ScreenLayout,
     ) -> GroupsLayout {
         if has_side_list(frame) {
             GroupsLayout::with_borders(screen, group, frame)
@@ -52,7 +52,7 @@ impl GroupsLayout {
     }
 
     /// With borders, the list at the left.
-    fn with_borders(screen: &GroupsScreen, group: &GroupDetail, frame: FrameLayout) -> GroupsLayout {
+    fn with_borders(screen: &GroupsScreen, group: &GroupDetail, frame: ScreenLayout) -> GroupsLayout {
         let list = Rect { width: LIST_CELLS.min(frame.body.width / 3), ..frame.body };
         let x = list.right() + 1;
         let area = Rect { x, width: frame.body.right().saturating_sub(x), ..frame.body };
@@ -63,8 +63,9 @@ impl GroupsLayout {
         let member_rows = members.saturating_add(4).min(left * 2 / 5).max(4.min(left));
         // The records of a share group need more room than its rebalances, which rarely move partitions.
         let rebalance_rows = if left >= if group.is_share() { 26 } else { 18 } { 7 } else { 0 };
-        let lag_rows =
-            partitions.saturating_add(3 + rows_below(group)).min(left.saturating_sub(member_rows + rebalance_rows));
+        let lag_rows = partitions
+            .saturating_add(3 + detail_row_count(group))
+            .min(left.saturating_sub(member_rows + rebalance_rows));
         let state = Rect { height: state_rows, ..area };
         let members_area = Rect { y: state.bottom(), height: member_rows, ..area };
         let rest = |y: u16| Rect { y, height: area.bottom().saturating_sub(y), ..area };
@@ -90,11 +91,11 @@ impl GroupsLayout {
         screen: &GroupsScreen,
         groups: &GroupsView,
         group: &GroupDetail,
-        frame: FrameLayout,
+        frame: ScreenLayout,
     ) -> GroupsLayout {
         let rows = (list_rows(frame) + 1).min(u16::try_from(groups.total).unwrap_or(u16::MAX).saturating_add(1));
         let list = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), height: rows, ..frame.body };
-        let state_rows = if frame.height == HeightClass::Short { 1 } else { 2 };
+        let state_rows = if frame.height == HeightBreakpoint::Short { 1 } else { 2 };
         // The rule with the group's name is between them.
         let state = Rect { y: list.bottom() + 1, height: state_rows, ..list };
         let rest = |y: u16| Rect { y, height: frame.body.bottom().saturating_sub(y), ..list };
@@ -103,7 +104,7 @@ impl GroupsLayout {
         if screen.is_member_open {
             return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
         }
-        let head = AssignmentGrid::new(group, below).head_rows();
+        let head = AssignmentGrid::new(group, below).header_rows();
         let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head).min(below.height / 2);
         let members_area = Rect { height: members, ..below };
         GroupsLayout {
@@ -117,7 +118,7 @@ impl GroupsLayout {
     }
 
     /// What is inside of a pane's border, if it has one.
-    fn inner(frame: FrameLayout, area: Rect) -> Rect {
+    fn inner_area(frame: ScreenLayout, area: Rect) -> Rect {
         if !has_side_list(frame) || area.height < 2 {
             return area;
         }
@@ -178,7 +179,7 @@ impl AssignmentGrid {
     }
 
     /// The rows above the first member.
-    pub(super) fn head_rows(self) -> u16 {
+    pub(super) fn header_rows(self) -> u16 {
         1 + u16::from(self.has_topics)
     }
 
@@ -189,15 +190,15 @@ impl AssignmentGrid {
 }
 
 /// The rows of the lag table, the largest lag first.
-pub(super) fn partitions_by_lag(group: &GroupDetail) -> Vec<&GroupPartition> {
+pub(super) fn partitions_by_lag(group: &GroupDetail) -> Vec<&GroupPartitionView> {
     let mut rows: Vec<_> = group.partitions.iter().collect();
     rows.sort_by_key(|one| std::cmp::Reverse(one.lag()));
     rows
 }
 
 /// The index of the selected partition in the lag table.
-pub(super) fn partition_index(screen: &GroupsScreen, rows: &[&GroupPartition]) -> usize {
-    screen.partitions.index_among(rows.iter().map(|one| &one.name))
+pub(super) fn partition_index(screen: &GroupsScreen, rows: &[&GroupPartitionView]) -> usize {
+    screen.partitions.selected_index_in(rows.iter().map(|one| &one.name))
 }
 
 /// The selected partition, or the one with the largest lag.
@@ -208,8 +209,8 @@ pub(super) fn selected_partition(screen: &GroupsScreen, group: &GroupDetail) -> 
 
 /// The target of a click.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Hit {
-    /// A group, by its place.
+pub(super) enum GroupsClickTarget {
+    /// A group, by its index.
     Group(usize),
     /// A member, by its id.
     Member(Arc<str>),
@@ -222,45 +223,56 @@ pub(super) enum Hit {
 }
 
 /// The target at a cell.
-pub(super) fn hit_test(screen: &GroupsScreen, groups: &GroupsView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
-    let Some(group) = &groups.detail else { return Hit::Nothing };
+pub(super) fn hit_test(
+    screen: &GroupsScreen,
+    groups: &GroupsView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> GroupsClickTarget {
+    let Some(group) = &groups.detail else { return GroupsClickTarget::Nothing };
     let areas = GroupsLayout::new(screen, groups, group, frame);
     let at = Position { x, y };
     if areas.list.contains(at) {
-        let inside = GroupsLayout::inner(frame, areas.list);
+        let inside = GroupsLayout::inner_area(frame, areas.list);
         let available = usize::from(inside.height.saturating_sub(1));
         let shown = visible_groups(groups, available);
         let row = y.checked_sub(inside.y + 1).map(usize::from).filter(|row| *row < shown.count);
         let index = row.map(|row| shown.first + row);
-        return index.filter(|index| *index < groups.total).map_or(Hit::Pane(GroupsPane::List), Hit::Group);
+        return index
+            .filter(|index| *index < groups.total)
+            .map_or(GroupsClickTarget::Pane(GroupsPane::List), GroupsClickTarget::Group);
     }
     if areas.members.contains(at) {
-        let inside = GroupsLayout::inner(frame, areas.members);
-        let head = AssignmentGrid::new(group, inside).head_rows();
+        let inside = GroupsLayout::inner_area(frame, areas.members);
+        let head = AssignmentGrid::new(group, inside).header_rows();
         let rows = usize::from(inside.height.saturating_sub(head));
         let first = AssignmentGrid::first_visible(rows, screen.member_index(group));
         let row = y.checked_sub(inside.y + head).map(usize::from);
         let member = row.and_then(|row| group.members.get(first + row));
-        return member.map_or(Hit::Pane(GroupsPane::Members), |member| Hit::Member(Arc::clone(&member.id)));
+        return member.map_or(GroupsClickTarget::Pane(GroupsPane::Members), |member| {
+            GroupsClickTarget::Member(Arc::clone(&member.id))
+        });
     }
     if areas.lags.contains(at) {
-        let inside = GroupsLayout::inner(frame, areas.lags);
+        let inside = GroupsLayout::inner_area(frame, areas.lags);
         let all = partitions_by_lag(group);
         let rows = usize::from(inside.height.saturating_sub(1));
         let first = AssignmentGrid::first_visible(rows, partition_index(screen, &all));
         let row = y.checked_sub(inside.y + 1).map(usize::from);
         let partition = row.and_then(|row| all.get(first + row));
-        return partition.map_or(Hit::Pane(GroupsPane::Partitions), |one| Hit::Partition(one.name.clone()));
+        return partition.map_or(GroupsClickTarget::Pane(GroupsPane::Partitions), |one| {
+            GroupsClickTarget::Partition(one.name.clone())
+        });
     }
-    if areas.member.contains(at) { Hit::Pane(GroupsPane::Members) } else { Hit::Nothing }
+    if areas.member.contains(at) { GroupsClickTarget::Pane(GroupsPane::Members) } else { GroupsClickTarget::Nothing }
 }
 
-pub(super) fn has_side_list(frame: FrameLayout) -> bool {
-    frame.width >= WidthClass::Medium
+pub(super) fn has_side_list(frame: ScreenLayout) -> bool {
+    frame.width >= WidthBreakpoint::Medium
 }
 
 /// If there is no room beside the details, the list is above them.
-pub(super) fn list_rows(frame: FrameLayout) -> u16 {
+pub(super) fn list_rows(frame: ScreenLayout) -> u16 {
     if frame.body.height >= 18 { 4 } else { 2 }
 }
 
@@ -270,14 +282,14 @@ pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRa
 }
 
 /// The rows that are needed below the partitions.
-fn rows_below(group: &GroupDetail) -> u16 {
-    let most = group.shared.iter().map(|shared| in_flight(shared).len()).max().unwrap_or(0);
+fn detail_row_count(group: &GroupDetail) -> u16 {
+    let most = group.shared.iter().map(|share| in_flight_ranges(share).len()).max().unwrap_or(0);
     let rows = u16::try_from(most).unwrap_or(u16::MAX).min(RECORD_ROWS_MAX);
     if rows > 0 { rows + 2 + 3_u16.saturating_sub(u16::try_from(group.partitions.len()).unwrap_or(3)) } else { 0 }
 }
 
 /// The records that a member has, or that were delivered before.
-pub(super) fn in_flight(shared: &SharePartitionView) -> Vec<&ShareRecordRange> {
+pub(super) fn in_flight_ranges(share: &SharePartitionView) -> Vec<&ShareRecordRange> {
     let is_listed = |range: &&ShareRecordRange| match range.state {
         ShareRecordState::Available => range.deliveries > 0,
         ShareRecordState::Acquired => true,
@@ -285,5 +297,5 @@ pub(super) fn in_flight(shared: &SharePartitionView) -> Vec<&ShareRecordRange> {
         // An offset that was never delivered has no record.
         ShareRecordState::Archived => range.deliveries > 0,
     };
-    shared.ranges.iter().filter(is_listed).collect()
+    share.ranges.iter().filter(is_listed).collect()
 }

@@ -7,11 +7,11 @@ use super::layout::{ACTIVITY_CELLS, AssignmentGrid};
 use super::partitions::format_time_lag;
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::pen::{Pen, truncate_middle, truncate_name, width};
-use crate::theme::{Background, ColorRole};
+use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
+use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_observer::view::{
-    ClusterView, GroupDetail, GroupMember, GroupPartition, GroupState, format_client_metrics,
+    ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, format_client_metrics,
 };
 use ratatui::layout::Rect;
 
@@ -39,7 +39,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, m
     }
 }
 
-/// The known facts about it, the most interesting first.
+/// The known properties of the member, the most interesting first.
 fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<(&'static str, String, ColorRole)> {
     let unknown = || UNKNOWN.to_owned();
     let (_, role, word) = member_activity(view, group, member);
@@ -72,9 +72,9 @@ fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<
         let tasks = if member.tasks.is_empty() { "none".to_owned() } else { member.tasks.join(", ") };
         fields.push(("tasks", tasks, ColorRole::Text));
     }
-    fields.push(("rebalance", format!("may take {}", format_span(member.rebalance_timeout_ms)), ColorRole::Text));
+    fields.push(("rebalance", format!("may take {}", format_duration(member.rebalance_timeout_ms)), ColorRole::Text));
     if member.throttle_ms > 0 {
-        let text = format!("up to {} after a request: it has used up a quota", format_span(member.throttle_ms));
+        let text = format!("up to {} after a request: it has used up a quota", format_duration(member.throttle_ms));
         fields.push(("throttled", text, ColorRole::Lag));
     }
     fields.extend(
@@ -85,24 +85,24 @@ fn fields(view: &ClusterView, group: &GroupDetail, member: &GroupMember) -> Vec<
 
 /// The session timeout, and the time that is left of it.
 fn format_session(view: &ClusterView, member: &GroupMember) -> String {
-    let timeout = format_span(member.session_timeout_ms);
+    let timeout = format_duration(member.session_timeout_ms);
     let Some(seen_ms) = member.last_request_ms else {
         return format!("{timeout}; its request waits, which counts as a sign");
     };
     let silent_ms = view.at_ms.saturating_sub(seen_ms);
     let left_ms = member.session_timeout_ms.saturating_sub(silent_ms);
-    format!("{timeout}, last sign {} ago, out in {}", format_span(silent_ms), format_span(left_ms))
+    format!("{timeout}, last sign {} ago, out in {}", format_duration(silent_ms), format_duration(left_ms))
 }
 
 /// Its partitions with offsets and lag; those that it will give back or get have a word.
 fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember, area: Rect) {
     let theme = pen.theme;
     let is_assigned =
-        |one: &&GroupPartition| member.owns.contains(&one.name) || member.pending_assignment.contains(&one.name);
-    let rows: Vec<&GroupPartition> = group.partitions.iter().filter(is_assigned).collect();
+        |one: &&GroupPartitionView| member.owns.contains(&one.name) || member.pending_assignment.contains(&one.name);
+    let rows: Vec<&GroupPartitionView> = group.partitions.iter().filter(is_assigned).collect();
     let read = rows.iter().filter(|one| member.owns.contains(&one.name));
     let behind: u64 = read.filter_map(|one| one.lag()).sum();
-    let title = format!("Reads {}, lag {}", plural(member.owns.len() as u64, "partition"), format_count(behind));
+    let title = format!("Reads {}, lag {}", pluralize(member.owns.len() as u64, "partition"), format_count(behind));
     pen.draw_heading(area, area.y, title, &[]);
     let names = rows.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(9).clamp(9, 28);
     let head = ["COMMITTED", "END", "LAG", "BEHIND BY"];
@@ -116,12 +116,12 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
     for (at, one) in (0..).zip(rows.iter().take(available)) {
         let y = y + 1 + at;
         if rows.len() > available && usize::from(at) + 1 == available {
-            let more = format!("and {}", plural((rows.len() - usize::from(at)) as u64, "more partition"));
+            let more = format!("and {}", pluralize((rows.len() - usize::from(at)) as u64, "more partition"));
             pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         let name = one.name.to_string();
-        pen.text(area.x, y, names, &truncate_name(&name, names), theme.fg(ColorRole::Text));
+        pen.text(area.x, y, names, &truncate_partition_name(&name, names), theme.fg(ColorRole::Text));
         let unknown = || UNKNOWN.to_owned();
         let values = [
             one.committed.map_or_else(unknown, format_offset),
@@ -160,12 +160,12 @@ pub(super) fn draw_rows(
     let first = AssignmentGrid::first_visible(rows, selected);
     for (y, (at, member)) in (area.y..).zip(group.members.iter().enumerate().skip(first).take(rows)) {
         if at + 1 - first == rows && at + 1 < group.members.len() {
-            let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
+            let more = format!("and {}", pluralize((group.members.len() - at) as u64, "more member"));
             pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Raised);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Raised);
         }
         let label = member.label();
         pen.text(area.x, y, grid.name_cells, &truncate_middle(&label, grid.name_cells), theme.bold(ColorRole::Client));
@@ -189,7 +189,7 @@ pub(super) fn member_activity(
         return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
     };
     let ago_ms = view.at_ms.saturating_sub(seen_ms);
-    let ago = format_span(ago_ms);
+    let ago = format_duration(ago_ms);
     if group.state == GroupState::NoCoordinator {
         return (glyphs::STARTING, ColorRole::Lag, format!("unheard for {ago}"));
     }
@@ -198,7 +198,7 @@ pub(super) fn member_activity(
         return (glyphs::STARTING, ColorRole::Lag, format!("silent for {ago}"));
     }
     if member.throttle_ms > 0 && group.state == GroupState::Stable {
-        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_span(member.throttle_ms)));
+        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_duration(member.throttle_ms)));
     }
     match group.state {
         GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),

@@ -16,18 +16,18 @@ mod view;
 pub use state::{GroupsPane, GroupsScreen};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{KeyTable, key};
-use kafkarium_observer::view::GroupsRequest;
+use crate::keymap::{ScreenKeymap, key};
+use kafkarium_observer::view::GroupsViewRequest;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Groups screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Groups",
     tab: key("4", "consumer groups", |model| super::show(model, Screen::Groups)),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         let GroupsScreen { list, by_lag, .. } = &model.groups;
-        want.groups = Some(GroupsRequest {
+        want.groups = Some(GroupsViewRequest {
             filter: list.active_filter().to_owned(),
             by_lag: *by_lag,
             first_row: list.first,
@@ -44,7 +44,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
-    headline: headline::open_transaction,
+    headline: headline::long_transaction_headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
     ..super::DEFAULTS

@@ -12,11 +12,11 @@ use super::GroupsPane;
 use super::layout::{self, AssignmentGrid};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::pen::{Pen, truncate_middle, truncate_name, width};
-use crate::theme::{Background, ColorRole};
+use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
+use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::sparkline;
-use kafkarium_observer::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition};
+use kafkarium_observer::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView};
 use ratatui::layout::Rect;
 
 /// The width of the lag's last minute.
@@ -31,25 +31,25 @@ const REPLICA_CELLS: u16 = 11;
 pub(super) const LAG_WARNING: u64 = 1_000;
 
 /// The columns that every such table has first.
-pub(super) struct PartitionTable<'a> {
+pub(super) struct GroupPartitionTable<'a> {
     group: &'a GroupDetail,
     area: Rect,
-    name_cells: u16,
+    name_width: u16,
     columns: &'a [(&'static str, u16)],
 }
 
-impl<'a> PartitionTable<'a> {
+impl<'a> GroupPartitionTable<'a> {
     /// Draws the head. `columns`: their titles and how wide they are, beside the names.
     pub fn draw_header(
         pen: &mut Pen<'_>,
         group: &'a GroupDetail,
         area: Rect,
         columns: &'a [(&'static str, u16)],
-    ) -> PartitionTable<'a> {
-        let table = PartitionTable { group, area, name_cells: name_cells(group), columns };
+    ) -> GroupPartitionTable<'a> {
+        let table = GroupPartitionTable { group, area, name_width: name_width(group), columns };
         let head = pen.theme.fg(ColorRole::Faint);
-        pen.text(area.x, area.y, table.name_cells, "PARTITION", head);
-        let mut end = area.x + table.name_cells;
+        pen.text(area.x, area.y, table.name_width, "PARTITION", head);
+        let mut end = area.x + table.name_width;
         for (title, cells) in columns {
             end += cells;
             pen.text_right(end - cells, end, area.y, title, head);
@@ -58,8 +58,8 @@ impl<'a> PartitionTable<'a> {
     }
 
     /// Where the columns end.
-    pub fn end(&self) -> u16 {
-        self.area.x + self.name_cells + self.columns.iter().map(|(_, cells)| cells).sum::<u16>()
+    pub fn right_edge(&self) -> u16 {
+        self.area.x + self.name_width + self.columns.iter().map(|(_, cells)| cells).sum::<u16>()
     }
 
     /// Draws the partitions, the largest lag first. `row` draws the values beside a name, `rest` the number of hidden partitions.
@@ -68,7 +68,7 @@ impl<'a> PartitionTable<'a> {
         pen: &mut Pen<'_>,
         model: &Model,
         rest: impl Fn(u64) -> String,
-        mut row: impl FnMut(&mut Pen<'_>, &GroupPartition, u16),
+        mut row: impl FnMut(&mut Pen<'_>, &GroupPartitionView, u16),
     ) {
         let (theme, area) = (pen.theme, self.area);
         let rows = layout::partitions_by_lag(self.group);
@@ -78,22 +78,22 @@ impl<'a> PartitionTable<'a> {
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
-                pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Raised);
+                pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Raised);
             }
             if available > 1 && at + 1 - first == available && at + 1 < rows.len() {
                 pen.text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));
                 break;
             }
             let name = one.name.to_string();
-            let name = truncate_name(&name, self.name_cells);
-            pen.text(area.x, y, self.name_cells, &name, theme.fg(ColorRole::Text));
+            let name = truncate_partition_name(&name, self.name_width);
+            pen.text(area.x, y, self.name_width, &name, theme.fg(ColorRole::Text));
             row(pen, one, y);
         }
     }
 
     /// Where each column begins and ends.
     pub fn column_spans(&self) -> impl Iterator<Item = (u16, u16)> {
-        let begin = self.area.x + self.name_cells;
+        let begin = self.area.x + self.name_width;
         self.columns.iter().scan(begin, |end, (_, cells)| {
             *end += cells;
             Some((*end - cells, *end))
@@ -102,7 +102,7 @@ impl<'a> PartitionTable<'a> {
 }
 
 /// How wide the names of a group's partitions are.
-pub(super) fn name_cells(group: &GroupDetail) -> u16 {
+pub(super) fn name_width(group: &GroupDetail) -> u16 {
     group.partitions.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(9).clamp(9, 28)
 }
 
@@ -112,9 +112,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     if area.height < 2 {
         return;
     }
-    let table = PartitionTable::draw_header(pen, group, area, &[("COMMITTED", 12), ("END", 12), ("LAG", 10)]);
+    let table = GroupPartitionTable::draw_header(pen, group, area, &[("COMMITTED", 12), ("END", 12), ("LAG", 10)]);
     let head = theme.fg(ColorRole::Faint);
-    let history_at = table.end() + 2;
+    let history_at = table.right_edge() + 2;
     // The lag's last minute, the lag in time, and a bar are shown if there is room.
     let has_history = area.right().saturating_sub(history_at) >= 56;
     let behind_at = history_at + SPARK_CELLS;
@@ -131,8 +131,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     if has_followers {
         pen.text(replica_at, area.y, area.right().saturating_sub(replica_at), "REPLICA", head);
     }
-    let most = group.partitions.iter().filter_map(GroupPartition::lag).max().unwrap_or(0).max(1);
-    let rest = |count| format!("and {} with less lag", plural(count, "partition"));
+    let most = group.partitions.iter().filter_map(GroupPartitionView::lag).max().unwrap_or(0).max(1);
+    let rest = |count| format!("and {} with less lag", pluralize(count, "partition"));
     table.draw_rows(pen, model, rest, |pen, one, y| {
         let behind = one.lag();
         let role = if behind.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text };
@@ -160,25 +160,25 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
         if let (Some(behind), available @ 8..) = (behind, area.right().saturating_sub(bar_at)) {
             let cells =
                 u16::try_from(u128::from(behind) * u128::from(available) / u128::from(most)).unwrap_or(available);
-            pen.repeat(bar_at, y, available, "─", theme.fg(ColorRole::Line));
-            pen.repeat(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.dimmed()));
+            pen.repeat_glyph(bar_at, y, available, "─", theme.fg(ColorRole::Line));
+            pen.repeat_glyph(bar_at, y, cells, glyphs::COMMITTED, theme.fg(role.dimmed()));
         }
     });
 }
 
 /// The member that reads a partition.
-fn owner_label(group: &GroupDetail, one: &GroupPartition) -> String {
+fn owner_label(group: &GroupDetail, one: &GroupPartitionView) -> String {
     one.owner.and_then(|owner| group.members.get(owner)).map_or("no member".to_owned(), GroupMember::label)
 }
 
 /// The lag in time.
-pub(super) fn format_time_lag(one: &GroupPartition) -> String {
+pub(super) fn format_time_lag(one: &GroupPartitionView) -> String {
     match one.behind_ms {
         None => UNKNOWN.to_owned(),
         Some(0) if one.lag() == Some(0) => "0 s".to_owned(),
         // It is measured every two seconds.
         Some(..=2_000) => "< 2 s".to_owned(),
-        Some(BEHIND_MAX_MS..) => format!("> {}", format_span(BEHIND_MAX_MS)),
-        Some(behind_ms) => format_span(behind_ms),
+        Some(BEHIND_MAX_MS..) => format!("> {}", format_duration(BEHIND_MAX_MS)),
+        Some(behind_ms) => format_duration(behind_ms),
     }
 }

@@ -12,11 +12,11 @@
 //! Invariant: a cell of the strip stands for several records, and shows the most common state.
 
 use super::layout;
-use super::layout::in_flight;
-use super::partitions::{PartitionTable, name_cells};
+use super::layout::in_flight_ranges;
+use super::partitions::{GroupPartitionTable, name_width};
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle};
 use crate::theme::ColorRole;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
@@ -36,7 +36,7 @@ const STRIP_MIN: u16 = 10;
 const STRIP_MAX: u16 = 80;
 
 /// How a record is shown.
-fn state_mark(state: ShareRecordState) -> (&'static str, ColorRole) {
+fn state_glyph(state: ShareRecordState) -> (&'static str, ColorRole) {
     match state {
         ShareRecordState::Available => (glyphs::MISSING, ColorRole::Dim),
         ShareRecordState::Acquired => (glyphs::STARTING, ColorRole::Client),
@@ -58,7 +58,7 @@ fn state_name(state: ShareRecordState) -> &'static str {
 /// What the marks mean.
 pub(super) fn legend(pen: &Pen<'_>) -> Vec<StyledText<'static>> {
     let explained = |state: &ShareRecordState| {
-        let (glyph, role) = state_mark(*state);
+        let (glyph, role) = state_glyph(*state);
         [
             styled(format!("{glyph} "), pen.theme.fg(role)),
             styled(format!("{}  ", state_name(*state)), pen.theme.fg(ColorRole::Dim)),
@@ -75,17 +75,17 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     }
     let rows = layout::partitions_by_lag(group);
     let selected = layout::partition_index(&model.groups, &rows);
-    let shared = rows.get(selected).and_then(|one| group.shared.iter().find(|shared| shared.name == one.name));
-    let selection = shared.map(|shared| (shared, in_flight(shared))).filter(|(_, ranges)| !ranges.is_empty());
+    let share = rows.get(selected).and_then(|one| group.shared.iter().find(|share| share.name == one.name));
+    let selection = share.map(|share| (share, in_flight_ranges(share))).filter(|(_, ranges)| !ranges.is_empty());
     // The partitions come first.
     let below = area.height.saturating_sub(1 + u16::try_from(rows.len()).unwrap_or(u16::MAX).max(3));
-    let Some((shared, ranges)) = selection.filter(|_| below >= 3) else {
+    let Some((share, ranges)) = selection.filter(|_| below >= 3) else {
         return draw_table(pen, model, group, area);
     };
     let below = below.min(u16::try_from(ranges.len()).unwrap_or(u16::MAX).saturating_add(2));
     draw_table(pen, model, group, Rect { height: area.height - below, ..area });
     let area = Rect { y: area.bottom() - below, height: below, ..area };
-    draw_records(pen, view, group, (shared, &ranges), area);
+    draw_records(pen, view, group, (share, &ranges), area);
 }
 
 /// The widths of the columns below the name.
@@ -106,22 +106,22 @@ fn columns(is_wide: bool) -> &'static [(&'static str, u16)] {
 
 fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
-    let is_wide = area.width >= name_cells(group) + 78;
-    let table = PartitionTable::draw_header(pen, group, area, columns(is_wide));
-    let x = table.end() + 2;
+    let is_wide = area.width >= name_width(group) + 78;
+    let table = GroupPartitionTable::draw_header(pen, group, area, columns(is_wide));
+    let x = table.right_edge() + 2;
     let strip = Rect { x, width: area.right().saturating_sub(x).min(STRIP_MAX), ..area };
     if strip.width >= STRIP_MIN {
         pen.text(strip.x, area.y, strip.width, "RECORDS", theme.fg(ColorRole::Faint));
     }
-    let rest = |count| format!("and {}", plural(count, "more partition"));
+    let rest = |count| format!("and {}", pluralize(count, "more partition"));
     table.draw_rows(pen, model, rest, |pen, one, y| {
-        let shared = group.shared.iter().find(|shared| shared.name == one.name);
-        for ((begin, end), value) in table.column_spans().zip(column_values(shared, is_wide)) {
+        let share = group.shared.iter().find(|share| share.name == one.name);
+        for ((begin, end), value) in table.column_spans().zip(column_values(share, is_wide)) {
             pen.text_right(begin, end, y, &value, theme.fg(ColorRole::Text));
         }
-        if let Some(shared) = shared.filter(|_| strip.width >= STRIP_MIN) {
-            for (at, (state, deliveries)) in (0..).zip(strip_cells(shared, strip.width)) {
-                let (glyph, role) = state_mark(state);
+        if let Some(share) = share.filter(|_| strip.width >= STRIP_MIN) {
+            for (at, (state, deliveries)) in (0..).zip(state_strip_cells(share, strip.width)) {
+                let (glyph, role) = state_glyph(state);
                 let is_again = deliveries > 1 && state != ShareRecordState::Acknowledged;
                 let role = if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
                 let again = if deliveries > 9 { "+".to_owned() } else { deliveries.to_string() };
@@ -132,14 +132,14 @@ fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect)
 }
 
 /// The values of the columns.
-fn column_values(shared: Option<&SharePartitionView>, is_wide: bool) -> Vec<String> {
-    let Some(one) = shared else { return vec![UNKNOWN.to_owned(); columns(is_wide).len()] };
+fn column_values(share: Option<&SharePartitionView>, is_wide: bool) -> Vec<String> {
+    let Some(one) = share else { return vec![UNKNOWN.to_owned(); columns(is_wide).len()] };
     let mut values = vec![format_offset(one.start)];
     if is_wide {
         values.push(format_offset(one.end));
     }
     values.extend([one.available, one.acquired, one.acknowledged, one.archived].map(format_count));
-    let most = in_flight(one).into_iter().map(|range| range.deliveries).max();
+    let most = in_flight_ranges(one).into_iter().map(|range| range.deliveries).max();
     values.push(most.map_or_else(|| UNKNOWN.to_owned(), |most| format_deliveries(most, one)));
     values
 }
@@ -154,11 +154,11 @@ fn draw_records(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     group: &GroupDetail,
-    (shared, ranges): (&SharePartitionView, &[&ShareRecordRange]),
+    (share, ranges): (&SharePartitionView, &[&ShareRecordRange]),
     area: Rect,
 ) {
     let theme = pen.theme;
-    let title = format!("Delivered records of {}", shared.name);
+    let title = format!("Delivered records of {}", share.name);
     pen.draw_heading(area, area.y, title, &[]);
     let at = [0, 22, 35, 44, 67].map(|x| area.x + x);
     for (x, heading) in at.into_iter().zip(["OFFSETS", "STATE", "TRIES", "MEMBER", "LOCK"]) {
@@ -176,16 +176,16 @@ fn draw_records(
             true => format_offset(range.first),
             false => format!("{} – {}", format_offset(range.first), format_offset(range.last)),
         };
-        let (_, role) = state_mark(range.state);
+        let (_, role) = state_glyph(range.state);
         let member = range.member.as_ref().map(|id| {
             let known = group.members.iter().find(|member| member.id == *id);
             known.map_or_else(|| id.to_string(), |member| member.label())
         });
-        let left = range.until.map(|until| format_span(until.as_millis().saturating_sub(view.at_ms)));
+        let left = range.until.map(|until| format_duration(until.as_millis().saturating_sub(view.at_ms)));
         let cells = [
             (offsets, ColorRole::Text),
             (state_name(range.state).to_owned(), role),
-            (format_deliveries(range.deliveries, shared), ColorRole::Text),
+            (format_deliveries(range.deliveries, share), ColorRole::Text),
             (truncate_middle(member.as_deref().unwrap_or(UNKNOWN), 22).into_owned(), ColorRole::Client),
             (left.unwrap_or_default(), ColorRole::Text),
         ];
@@ -196,16 +196,16 @@ fn draw_records(
 }
 
 /// The most common state in each cell, and the most deliveries of a record in this state.
-fn strip_cells(shared: &SharePartitionView, width: u16) -> Vec<(ShareRecordState, i16)> {
-    let length = u64::try_from(shared.end - shared.start).unwrap_or(0);
+fn state_strip_cells(share: &SharePartitionView, width: u16) -> Vec<(ShareRecordState, i16)> {
+    let length = u64::try_from(share.end - share.start).unwrap_or(0);
     let cells = length.min(u64::from(width));
     let bound = |cell: u64| {
-        shared.start + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1))).unwrap_or(0)
+        share.start + i64::try_from(u128::from(cell) * u128::from(length) / u128::from(cells.max(1))).unwrap_or(0)
     };
     let most = |cell: u64| {
         let (from, to) = (bound(cell), bound(cell + 1));
         let overlap = |range: &ShareRecordRange| (to.min(range.last + 1) - from.max(range.first)).max(0);
-        let of_state = |state| shared.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0);
+        let of_state = |state| share.ranges.iter().filter(move |range| range.state == state && overlap(range) > 0);
         let within = |state: ShareRecordState| of_state(state).map(overlap).sum::<i64>();
         // Of equally common states the later one.
         let state = STATES.into_iter().max_by_key(|state| within(*state)).unwrap_or(ShareRecordState::Available);
@@ -244,12 +244,12 @@ mod tests {
             delivery_limit: 5,
             ranges,
         };
-        assert_eq!(strip_cells(&one, 4), [(Acquired, 1), (Acknowledged, 1), (Available, 0), (Available, 0)]);
+        assert_eq!(state_strip_cells(&one, 4), [(Acquired, 1), (Acknowledged, 1), (Available, 0), (Available, 0)]);
         assert_eq!(
-            strip_cells(&one, 99)[..10],
+            state_strip_cells(&one, 99)[..10],
             [[(Acquired, 1); 5].as_slice(), &[(Acknowledged, 1); 2], &[(Archived, 5)], &[(Available, 2); 2]].concat()
         );
-        assert_eq!(in_flight(&one).len(), 3);
-        assert!(strip_cells(&SharePartitionView { start: 20, ranges: Vec::new(), ..one }, 9).is_empty());
+        assert_eq!(in_flight_ranges(&one).len(), 3);
+        assert!(state_strip_cells(&SharePartitionView { start: 20, ranges: Vec::new(), ..one }, 9).is_empty());
     }
 }

@@ -38,6 +38,6 @@ pub struct GroupsScreen {
 impl GroupsScreen {
     /// The place of the selected member.
     pub fn member_index(&self, detail: &GroupDetail) -> usize {
-        self.members.index_among(detail.members.iter().map(|member| &member.id))
+        self.members.selected_index_in(detail.members.iter().map(|member| &member.id))
     }
 }

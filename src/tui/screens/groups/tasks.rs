@@ -12,7 +12,7 @@ use super::layout::AssignmentGrid;
 use super::member;
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::plural;
+use crate::numbers::pluralize;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember};
@@ -36,14 +36,14 @@ pub(super) fn has_tasks(group: &GroupDetail) -> bool {
 }
 
 /// The name of a task, and its role: `0_1 standby`.
-fn split_task(task: &str) -> (&str, &str) {
+fn split_task_role(task: &str) -> (&str, &str) {
     task.split_once(' ').unwrap_or((task, ""))
 }
 
 /// The tasks of all members, by subtopology and partition.
 fn task_names(group: &GroupDetail) -> Vec<&str> {
     let mut names: Vec<&str> =
-        group.members.iter().flat_map(|member| &member.tasks).map(|task| split_task(task).0).collect();
+        group.members.iter().flat_map(|member| &member.tasks).map(|task| split_task_role(task).0).collect();
     let number = |name: &str| {
         let (subtopology, partition) = name.rsplit_once('_').unwrap_or((name, ""));
         (subtopology.to_owned(), partition.parse::<i32>().unwrap_or(0))
@@ -53,8 +53,8 @@ fn task_names(group: &GroupDetail) -> Vec<&str> {
     names
 }
 
-fn task_mark(member: &GroupMember, task: &str) -> (&'static str, ColorRole) {
-    let found = member.tasks.iter().map(|own| split_task(own)).find(|(name, _)| *name == task);
+fn task_glyph(member: &GroupMember, task: &str) -> (&'static str, ColorRole) {
+    let found = member.tasks.iter().map(|own| split_task_role(own)).find(|(name, _)| *name == task);
     match found {
         None => (glyphs::MISSING, ColorRole::Faint),
         Some((_, "standby")) => (STANDBY, ColorRole::Sync),
@@ -85,15 +85,15 @@ pub(super) fn draw(
             pen.text(grid.x + at * step, head, cells, task, theme.fg(ColorRole::Faint));
         }
     }
-    let count = plural(tasks.len() as u64, "task");
+    let count = pluralize(tasks.len() as u64, "task");
     let heading = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
     pen.text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
     let rows = Rect { y: head + 1, height: area.height.saturating_sub(head_rows), ..area };
     member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, task) in (0..).zip(tasks.iter().take(shown)) {
-            let (glyph, role) = task_mark(member, task);
+            let (glyph, role) = task_glyph(member, task);
             let marks = if glyph == glyphs::MISSING { 1 } else { cells };
-            pen.repeat(grid.x + at * step, y, marks, glyph, theme.fg(role));
+            pen.repeat_glyph(grid.x + at * step, y, marks, glyph, theme.fg(role));
         }
     });
 }

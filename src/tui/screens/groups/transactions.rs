@@ -3,7 +3,7 @@
 //! Invariants: ids that do not fit are counted.
 
 use crate::glyphs;
-use crate::numbers::format_span;
+use crate::numbers::format_duration;
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{GroupsView, OpenTransaction, TransactionRow};
@@ -37,7 +37,7 @@ fn draw_row(pen: &mut Pen<'_>, row: &TransactionRow, area: Rect) {
         Some(open) if open.is_ending => (glyphs::STARTING, ColorRole::Dim, "ends".to_owned()),
         // Times below a second would flicker.
         Some(open) if open.for_ms < 1_000 => (glyphs::ALIVE, ColorRole::Sync, "open".to_owned()),
-        Some(open) => (glyphs::ALIVE, transaction_role(open), format!("open {}", format_span(open.for_ms))),
+        Some(open) => (glyphs::ALIVE, transaction_color(open), format!("open {}", format_duration(open.for_ms))),
     };
     pen.text(area.x, area.y, 1, glyph, theme.fg(role));
     let status = format!("{} {}  {status}", glyphs::LEADER, row.coordinator);
@@ -47,6 +47,6 @@ fn draw_row(pen: &mut Pen<'_>, row: &TransactionRow, area: Rect) {
 }
 
 /// A transaction that is open for half of its timeout delays consumers with read_committed.
-fn transaction_role(open: &OpenTransaction) -> ColorRole {
+fn transaction_color(open: &OpenTransaction) -> ColorRole {
     if open.for_ms.saturating_mul(2) >= open.timeout_ms { ColorRole::Lag } else { ColorRole::Sync }
 }

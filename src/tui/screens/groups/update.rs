@@ -2,29 +2,29 @@
 //!
 //! Invariants: the selection is a name. A change is a line of the command language, shown before it runs.
 
-use super::layout::{Hit, hit_test, partitions_by_lag, selected_partition};
+use super::layout::{GroupsClickTarget, hit_test, partitions_by_lag, selected_partition};
 use super::view::rows_in_view;
 use super::{GroupsPane, GroupsScreen};
-use crate::layout::FrameLayout;
-use crate::list::{ListMove, first_visible};
+use crate::layout::ScreenLayout;
+use crate::list::{SelectionMove, scroll_offset_for};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen, Wheel, partition};
-use crate::update::{changes, dismiss, open_palette};
+use crate::screens::{MouseClick, MouseWheel, Screen, partition};
+use crate::update::{changes, dismiss_notices, open_palette};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsView};
 use std::sync::Arc;
 
 /// A key of movement, in the list of the pane.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    if !matches!(to, ListMove::Left | ListMove::Right) {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
         move_selection(model, model.groups.pane, to);
     }
     Vec::new()
 }
 
 /// Moves the selection of a pane.
-fn move_selection(model: &mut Model, pane: GroupsPane, to: ListMove) {
+fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return };
     let detail = groups.detail.as_deref();
@@ -35,22 +35,22 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: ListMove) {
         }
         GroupsPane::Members => {
             let ids = detail.iter().flat_map(|group| &group.members).map(|member| Arc::clone(&member.id));
-            model.groups.members.move_among(to, ids.collect(), 10);
+            model.groups.members.move_within(to, ids.collect(), 10);
         }
         GroupsPane::Partitions => {
             let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
-            model.groups.partitions.move_among(to, names.collect(), 10);
+            model.groups.partitions.move_within(to, names.collect(), 10);
         }
     }
 }
 
 /// The number of visible groups.
 fn visible_rows(model: &Model) -> usize {
-    model.frame().map_or(10, |frame| usize::from(rows_in_view(frame))).max(1)
+    model.layout().map_or(10, |frame| usize::from(rows_in_view(frame))).max(1)
 }
 
 fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
-    let (capacity, name) = (visible_rows(model), name_at(groups, index));
+    let (capacity, name) = (visible_rows(model), group_name_at(groups, index));
     let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
     list.select(index, name);
     list.scroll_to_selection(groups.total, capacity, |_| true);
@@ -58,17 +58,17 @@ fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
 }
 
 /// The name of the group at an index, if the view has it.
-fn name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
+fn group_name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
     groups.rows.get(index.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
 /// Opens the prompt with a command that resets the group's offsets.
-pub(super) fn reset_offsets(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_reset_offsets(model: &mut Model) -> Vec<Cmd> {
     command_prefix(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
 }
 
 /// Opens the prompt with a command that deletes the group.
-pub(super) fn delete_group(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
     command_prefix(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
 }
 
@@ -78,7 +78,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.groups.list.open_filter();
+    model.groups.list.start_filter_input();
     Vec::new()
 }
 
@@ -123,7 +123,7 @@ pub(super) fn cycle_pane(model: &mut Model, forward: bool) -> Vec<Cmd> {
 
 /// One step up: from a member or a pane to the list, then removes the filter, then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
         return Vec::new();
     }
     let groups = &mut model.groups;
@@ -161,7 +161,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Pauses or resumes one of the program's own consumers: the selected member, or in the list the one that was paused last.
-pub(super) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
     let name = match model.groups.pane {
         GroupsPane::Members => selected_member(model).map(|member| Arc::clone(&member.client)),
         // A paused consumer soon leaves its group, and then has no row.
@@ -193,38 +193,38 @@ fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click focuses and selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let groups = view.groups.as_ref()?;
     let pane = match hit_test(&model.groups, groups, frame, click.at) {
-        Hit::Group(index) => {
+        GroupsClickTarget::Group(index) => {
             select_group(model, groups, index);
             GroupsPane::List
         }
-        Hit::Member(id) => {
+        GroupsClickTarget::Member(id) => {
             model.groups.members.selected = Some(id);
             GroupsPane::Members
         }
-        Hit::Partition(name) => {
+        GroupsClickTarget::Partition(name) => {
             model.groups.partitions.selected = Some(name);
             GroupsPane::Partitions
         }
-        Hit::Pane(pane) => pane,
-        Hit::Nothing => return None,
+        GroupsClickTarget::Pane(pane) => pane,
+        GroupsClickTarget::Nothing => return None,
     };
     model.groups.pane = pane;
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
 }
 
 /// The wheel moves the list below it.
-pub(super) fn on_wheel(model: &mut Model, frame: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
+pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let pane = match view.groups.as_ref().map(|groups| hit_test(&model.groups, groups, frame, wheel.at)) {
-        Some(Hit::Group(_)) => GroupsPane::List,
-        Some(Hit::Member(_)) => GroupsPane::Members,
-        Some(Hit::Partition(_)) => GroupsPane::Partitions,
-        Some(Hit::Pane(pane)) => pane,
-        Some(Hit::Nothing) | None => return Vec::new(),
+        Some(GroupsClickTarget::Group(_)) => GroupsPane::List,
+        Some(GroupsClickTarget::Member(_)) => GroupsPane::Members,
+        Some(GroupsClickTarget::Partition(_)) => GroupsPane::Partitions,
+        Some(GroupsClickTarget::Pane(pane)) => pane,
+        Some(GroupsClickTarget::Nothing) | None => return Vec::new(),
     };
     move_selection(model, pane, wheel.to_move());
     Vec::new()
@@ -238,9 +238,9 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let capacity = visible_rows(model);
     let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
     if list.is_item_pending {
-        list.select(list.index, name_at(groups, list.index));
+        list.select(list.index, group_name_at(groups, list.index));
     } else {
-        list.first = first_visible(list.first, groups.selected_index, capacity);
+        list.first = scroll_offset_for(list.first, groups.selected_index, capacity);
         // The first group may change, but the selection does not follow it.
         if list.selected.is_none() {
             list.selected = groups.detail.as_ref().map(|group| Arc::clone(&group.name));

@@ -15,18 +15,18 @@ use super::layout::{AssignmentGrid, GroupsLayout, LIST_CELLS, has_side_list, lis
 use super::partitions::LAG_WARNING;
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::glyphs;
-use crate::keymap::KeyTable;
-use crate::layout::FrameLayout;
+use crate::keymap::ScreenKeymap;
+use crate::layout::ScreenLayout;
 use crate::model::Model;
-use crate::numbers::{LOADING, UNKNOWN, format_count, format_lag, format_span, plural};
+use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
 use crate::screens::FilterPrompt;
-use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
+use crate::theme::{BackgroundRole, ColorRole};
+use crate::widgets::hints::KeyHintRow;
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
     ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsView, PartitionName,
-    RebalanceEffect, with_short_ids,
+    RebalanceOutcome, shorten_member_ids,
 };
 use ratatui::layout::Rect;
 
@@ -41,7 +41,7 @@ const PENDING: &str = "▢";
 const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
 
 /// The symbol, role and word of a state.
-pub(super) fn state_mark(state: GroupState) -> (&'static str, ColorRole, &'static str) {
+pub(super) fn state_glyph(state: GroupState) -> (&'static str, ColorRole, &'static str) {
     match state {
         GroupState::Empty => (glyphs::OUT_OF_SYNC, ColorRole::Dim, "empty"),
         GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "joining"),
@@ -75,12 +75,12 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
 }
 
 /// The number of groups in the list.
-pub(super) fn rows_in_view(frame: FrameLayout) -> u16 {
+pub(super) fn rows_in_view(frame: ScreenLayout) -> u16 {
     if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { list_rows(frame) }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(groups) = &view.groups else { return };
     let Some(detail) = &groups.detail else {
         draw_empty_state(pen, view, groups, frame.body);
@@ -94,8 +94,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let areas = GroupsLayout::new(&model.groups, groups, detail, frame);
     if has_side_list(frame) {
-        let facts = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(areas.list, "Groups", &facts, model.groups.pane == GroupsPane::List);
+        let details = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
+        let inside = pen.draw_pane(areas.list, "Groups", &details, model.groups.pane == GroupsPane::List);
         // The groups come first, and the transactions get the rows below.
         let free = inside.height.saturating_sub(1 + u16::try_from(groups.rows.len()).unwrap_or(u16::MAX));
         let below = transactions::height(groups).min(free);
@@ -126,7 +126,7 @@ fn format_group_count(model: &Model, groups: &GroupsView) -> String {
 }
 
 /// A command that starts a consumer in a group. For a simulated cluster it works only in the console.
-fn example_command(view: &ClusterView) -> String {
+fn example_consume_command(view: &ClusterView) -> String {
     let command = "consume orders --group my-group";
     match view.host.kafka_tool_options().as_str() {
         "" => format!(":{command}"),
@@ -138,12 +138,12 @@ fn example_command(view: &ClusterView) -> String {
 fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, body: Rect) {
     let theme = pen.theme;
     if groups.known > 0 {
-        let text = format!("None of {} matches: Esc shows all.", plural(groups.known as u64, "group"));
+        let text = format!("None of {} matches: Esc shows all.", pluralize(groups.known as u64, "group"));
         let x = body.x + body.width.saturating_sub(width(&text)) / 2;
         pen.text(x, body.y + body.height / 2, body.width, &text, theme.bold(ColorRole::Text));
         return;
     }
-    let reader = example_command(view);
+    let reader = example_consume_command(view);
     let lines = [
         ("No consumer group yet.", theme.bold(ColorRole::Text)),
         ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
@@ -170,7 +170,7 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) 
         draw_list_row(pen, row, at == groups.selected_index, Rect { y, height: 1, ..area }, state_at);
     }
     if shown.below > 0 {
-        return pen.more_line(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
+        return pen.draw_more_line(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
     }
     draw_lag_histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
 }
@@ -205,9 +205,9 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.draw_selection(area, area.x, y, Background::Raised);
+        pen.draw_selection(area, area.x, y, BackgroundRole::Raised);
     }
-    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_mark(row.state) };
+    let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
     pen.text(area.x + 1, y, 1, glyph, theme.bold(role));
     let cells = state_at.saturating_sub(area.x + 4);
     let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
@@ -225,8 +225,8 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
 fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let theme = pen.theme;
     let (on_members, on_lags) = (model.groups.pane == GroupsPane::Members, model.groups.pane == GroupsPane::Partitions);
-    let facts = group_summary(pen, group, areas.state.width >= 90);
-    let inside = pen.draw_pane(areas.state, &group.name, &facts, false);
+    let details = group_summary(pen, group, areas.state.width >= 90);
+    let inside = pen.draw_pane(areas.state, &group.name, &details, false);
     draw_state_machine(pen, view, group, inside);
     let has_tasks = tasks::has_tasks(group);
     let legend = match has_tasks {
@@ -238,12 +238,12 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
     let inside = pen.draw_pane(areas.members, if has_tasks { "Tasks" } else { "Assignment" }, &legend, on_members);
     draw_assignment(pen, model, view, group, inside);
     if areas.lags.height > 0 && group.is_share() {
-        let facts = share_group::legend(pen);
-        let inside = pen.draw_pane(areas.lags, "Records", &facts, on_lags);
+        let details = share_group::legend(pen);
+        let inside = pen.draw_pane(areas.lags, "Records", &details, on_lags);
         share_group::draw(pen, model, view, group, inside);
     } else if areas.lags.height > 0 {
-        let facts = [styled("committed → end", theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(areas.lags, "Lag per partition", &facts, on_lags);
+        let details = [styled("committed → end", theme.fg(ColorRole::Dim))];
+        let inside = pen.draw_pane(areas.lags, "Lag per partition", &details, on_lags);
         partitions::draw(pen, model, group, inside);
     }
     if areas.rebalances.height > 0 {
@@ -260,11 +260,11 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
 
 /// The detail without borders, for a narrow terminal.
 fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
-    let facts = group_summary(pen, group, false);
+    let details = group_summary(pen, group, false);
     let opened = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 0);
     let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
     let title = [styled(name, pen.theme.bold(ColorRole::Text))];
-    pen.draw_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &facts);
+    pen.draw_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
     draw_state_machine(pen, view, group, areas.state);
     draw_assignment(pen, model, view, group, areas.members);
     if group.is_share() {
@@ -310,9 +310,9 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
 /// The states in a row: the present one is highlighted, and the last stable one has its time.
 fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
-    if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.is_known()) {
-        let (_, role, state) = state_mark(group.state);
-        let x = pen.text(area.x, area.y, area.width, &format!(" {state} "), theme.chip(role)) + 1;
+    if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.has_details()) {
+        let (_, role, state) = state_glyph(group.state);
+        let x = pen.text(area.x, area.y, area.width, &format!(" {state} "), theme.badge(role)) + 1;
         let text = format!("no details are known of a {kind} group");
         pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
@@ -320,16 +320,16 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let states = state_sequence(group);
     let step = (area.width / states.len() as u16).max(8);
     let has_notes = area.height >= 2;
-    let is_stuck = group.stuck(view.at_ms).is_some();
+    let is_stuck = group.stuck_summary(view.at_ms).is_some();
     for (at, (state, word, note)) in (0..).zip(states) {
         let x = area.x + at * step;
         let is_now = *state == group.state;
         let cells = step.saturating_sub(3);
-        let role = if is_now && is_stuck { STUCK.1 } else { state_mark(*state).1 };
+        let role = if is_now && is_stuck { STUCK.1 } else { state_glyph(*state).1 };
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
         let name = if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
         let after = if is_now {
-            pen.text(x, area.y, cells, &format!(" {name} "), theme.chip(role))
+            pen.text(x, area.y, cells, &format!(" {name} "), theme.badge(role))
         } else {
             pen.text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
         };
@@ -339,11 +339,11 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         if !has_notes {
             continue;
         }
-        let ago = |since: u64| format_span(view.at_ms.saturating_sub(since));
+        let ago = |since: u64| format_duration(view.at_ms.saturating_sub(since));
         let (text, style) = match (is_now, *state, group.stable_until_ms) {
             (true, GroupState::Preparing, _) => {
                 let joined = group.members.iter().filter(|member| member.last_request_ms.is_none()).count();
-                let left = group.state_ends_ms.map(|ends| format_span(ends.saturating_sub(view.at_ms)));
+                let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
                 let left = left.map_or_else(String::new, |left| format!(", {left} left"));
                 let long = format!(" {joined} of {} joined{left}", group.members.len());
                 let short = format!(" {joined} of {} joined", group.members.len());
@@ -383,13 +383,13 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         return;
     }
     if group.members.is_empty() {
-        let text = if group.is_known() { "no members" } else { "its members are not known" };
+        let text = if group.has_details() { "no members" } else { "its members are not known" };
         pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
     let grid = AssignmentGrid::new(group, area);
     if tasks::has_tasks(group) {
-        return tasks::draw(pen, model, view, group, (grid, grid.head_rows()), area);
+        return tasks::draw(pen, model, view, group, (grid, grid.header_rows()), area);
     }
     let area = if grid.has_topics {
         draw_topic_names(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);
@@ -405,7 +405,7 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     }
     let count = group.partitions.len();
     if grid.cells == 1 || grid.shown < count {
-        let all = plural(count as u64, "partition");
+        let all = pluralize(count as u64, "partition");
         let text = if grid.shown < count { format!("{} of {all}", grid.shown) } else { all };
         pen.text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
     }
@@ -414,9 +414,9 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     let rows = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
     member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
-            let (glyph, role) = assignment_mark(member, &partition.name, is_paused);
+            let (glyph, role) = assignment_glyph(member, &partition.name, is_paused);
             let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
-            pen.repeat(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
+            pen.repeat_glyph(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
         }
     });
 }
@@ -431,7 +431,7 @@ fn draw_topic_names(pen: &mut Pen<'_>, group: &GroupDetail, x: u16, y: u16, step
     }
 }
 
-fn assignment_mark(member: &GroupMember, name: &PartitionName, is_paused: bool) -> (&'static str, ColorRole) {
+fn assignment_glyph(member: &GroupMember, name: &PartitionName, is_paused: bool) -> (&'static str, ColorRole) {
     if member.revoking.contains(name) {
         (REVOKING, ColorRole::Lag)
     } else if is_paused && member.owns.contains(name) {
@@ -469,7 +469,7 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
         let when = if is_now {
             "now".to_owned()
         } else {
-            format!("{} ago", format_span(view.at_ms.saturating_sub(rebalance.at_ms)))
+            format!("{} ago", format_duration(view.at_ms.saturating_sub(rebalance.at_ms)))
         };
         pen.text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
         let result = generation_after(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
@@ -480,7 +480,7 @@ fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, a
             if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
         });
         let available = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
-        pen.text(area.x + 24, y, available, &truncate_words(&with_short_ids(&cause), available), style);
+        pen.text(area.x + 24, y, available, &truncate_words(&shorten_member_ids(&cause), available), style);
         if has_effect {
             let (members, effect) = describe_rebalance(view, group, rebalance, is_now);
             pen.text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
@@ -506,14 +506,14 @@ fn describe_rebalance(
     rebalance: &GroupRebalance,
     is_now: bool,
 ) -> (String, String) {
-    let count = |members: usize| plural(members as u64, "member");
+    let count = |members: usize| pluralize(members as u64, "member");
     match rebalance.effect {
-        Some(RebalanceEffect { took_ms, moved, members }) => {
+        Some(RebalanceOutcome { took_ms, moved, members }) => {
             let moved = match moved {
                 0 => "moved nothing".to_owned(),
-                moved => format!("moved {}", plural(moved as u64, "partition")),
+                moved => format!("moved {}", pluralize(moved as u64, "partition")),
             };
-            let took = took_ms.map(|took_ms| format!("took {}, ", format_span(took_ms)));
+            let took = took_ms.map(|took_ms| format!("took {}, ", format_duration(took_ms)));
             (count(members), took.unwrap_or_default() + &moved)
         }
         None if is_now => {
@@ -523,7 +523,7 @@ fn describe_rebalance(
                 _ => count(group.members.len()),
             };
             let how = if group.reads_during_rebalance { "in progress for" } else { "reading paused for" };
-            (members, format!("{how} {}", format_span(view.at_ms.saturating_sub(rebalance.at_ms))))
+            (members, format!("{how} {}", format_duration(view.at_ms.saturating_sub(rebalance.at_ms))))
         }
         None => (String::new(), "another one came before its end".to_owned()),
     }
@@ -540,6 +540,6 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
 }
 
 /// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
+    KeyHintRow::begin(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

@@ -4,18 +4,20 @@
 //! Invariant: a client is shown with its last response; consecutive errors are counted.
 
 use crate::glyphs;
-use crate::numbers::format_span;
+use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
-use kafkarium_observer::view::{BrokerCard, ClusterView, WireEnd, WireMessage, WireState, short_client};
+use kafkarium_observer::view::{
+    BrokerCard, ClusterView, MessageDelivery, MessageEndpoint, MessageRow, short_client_id,
+};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The width of names: those of the program's own clients fit if there is room.
-fn name_cells(area: Rect) -> u16 {
+fn name_width(area: Rect) -> u16 {
     if area.width < 80 { 14 } else { 18 }
 }
 
@@ -32,7 +34,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let end = area.right().saturating_sub(1);
     pen.draw_rule(area.x, end, area.y, &[styled("Meanwhile", theme.bold(ColorRole::Text))], &[]);
     let mut y = area.y + 1;
-    let (available, names) = (area.width.saturating_sub(1), name_cells(area));
+    let (available, names) = (area.width.saturating_sub(1), name_width(area));
     for card in view.brokers.iter().filter(|card| pending_fence_ms(view, card).is_some()) {
         if y + 1 >= area.bottom() {
             return;
@@ -40,12 +42,18 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         draw_fence_countdown(pen, view, card, Rect { y, height: 1, width: available, ..area });
         y += 1;
     }
-    for (name, progress) in client_progress(view).into_iter().take(CLIENTS_MAX) {
+    for (name, progress) in client_statuses(view).into_iter().take(CLIENTS_MAX) {
         if y + 1 >= area.bottom() {
             return;
         }
-        pen.text(area.x, y, names - 1, &truncate_middle(short_client(&name), names - 1), theme.bold(ColorRole::Client));
-        let pieces = progress.to_pieces(pen);
+        pen.text(
+            area.x,
+            y,
+            names - 1,
+            &truncate_middle(short_client_id(&name), names - 1),
+            theme.bold(ColorRole::Client),
+        );
+        let pieces = progress.to_styled_text(pen);
         pen.styled_text(area.x + names, y, available.saturating_sub(names), &pieces);
         y += 1;
     }
@@ -53,7 +61,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let rows = usize::from(area.bottom().saturating_sub(y));
     let events = &view.timeline.events;
     for event in events.iter().skip(events.len().saturating_sub(rows)) {
-        let ago = format_span(view.at_ms.saturating_sub(event.at_ms));
+        let ago = format_duration(view.at_ms.saturating_sub(event.at_ms));
         pen.text(area.x, y, names - 1, &format!("{ago} ago"), theme.fg(ColorRole::Dim));
         let known = mark::for_event(event.kind);
         pen.text(area.x + names, y, 1, known.glyph, theme.fg(known.role));
@@ -70,15 +78,15 @@ fn pending_fence_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
 /// `★ controller   broker 2 silent for 0.4 s ━━━━━───── fences it in 0.2 s`
 fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard, area: Rect) {
     let theme = pen.theme;
-    let (Some(at_ms), names) = (pending_fence_ms(view, card), name_cells(area)) else { return };
+    let (Some(at_ms), names) = (pending_fence_ms(view, card), name_width(area)) else { return };
     pen.text(area.x, area.y, names, &format!("{} controller", glyphs::CONTROLLER), theme.bold(ColorRole::Lead));
     let x = area.x + names;
     let heartbeat_ms = card.last_heartbeat_ms.unwrap_or(card.since_ms);
     let silent_ms = view.at_ms.saturating_sub(heartbeat_ms);
-    let text = format!("broker {} silent for {} ", card.id, format_span(silent_ms));
+    let text = format!("broker {} silent for {} ", card.id, format_duration(silent_ms));
     let at = pen.text(x, area.y, area.width.saturating_sub(names), &text, theme.fg(ColorRole::Text));
     let timeout_ms = at_ms.saturating_sub(heartbeat_ms).max(1);
-    let mut after = format!(" fences it in {}", format_span(at_ms - view.at_ms));
+    let mut after = format!(" fences it in {}", format_duration(at_ms - view.at_ms));
     let in_kafka = format!(" ({})", format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms));
     if at + width(&after) + width(&in_kafka) + 6 <= area.right() {
         after.push_str(&in_kafka);
@@ -86,14 +94,14 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
     let Some(available) = area.right().checked_sub(at + width(&after)) else { return };
     let cells = if available < 6 { 0 } else { available.min(20) };
     let done = u16::try_from(u64::from(cells) * silent_ms.min(timeout_ms) / timeout_ms).unwrap_or(cells);
-    let bar = pen.repeat(at, area.y, done, "━", theme.fg(ColorRole::Lag));
-    let bar = pen.repeat(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
+    let bar = pen.repeat_glyph(at, area.y, done, "━", theme.fg(ColorRole::Lag));
+    let bar = pen.repeat_glyph(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
     pen.text(bar, area.y, area.right().saturating_sub(bar), &after, theme.fg(ColorRole::Dim));
 }
 
 /// The progress of a client.
 #[derive(Debug, Default)]
-struct ClientProgress {
+struct LessonClientStatus {
     /// The last response or error.
     last: String,
     /// The number of consecutive errors.
@@ -102,8 +110,8 @@ struct ClientProgress {
     in_flight: Option<String>,
 }
 
-impl ClientProgress {
-    fn to_pieces(&self, pen: &Pen<'_>) -> Vec<StyledText<'static>> {
+impl LessonClientStatus {
+    fn to_styled_text(&self, pen: &Pen<'_>) -> Vec<StyledText<'static>> {
         let theme = pen.theme;
         let times = if self.failures > 1 { format!(", {} times", self.failures) } else { String::new() };
         match (&self.in_flight, self.failures) {
@@ -121,15 +129,17 @@ impl ClientProgress {
 }
 
 fn is_lesson_client(client: &str) -> bool {
-    client != ADMIN_CLIENT && (short_client(client) == client || !client.ends_with(AUDIT_READER_SUFFIX))
+    client != ADMIN_CLIENT && (short_client_id(client) == client || !client.ends_with(AUDIT_READER_SUFFIX))
 }
 
 /// The clients by name, those with errors first.
-fn client_progress(view: &ClusterView) -> Vec<(Arc<str>, ClientProgress)> {
-    let mut clients: BTreeMap<Arc<str>, ClientProgress> = BTreeMap::new();
+fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
+    let mut clients: BTreeMap<Arc<str>, LessonClientStatus> = BTreeMap::new();
     for message in view.wire.iter().flat_map(|wire| &wire.messages) {
         let (name, broker) = match (&message.from, &message.to) {
-            (WireEnd::Client(name), broker) | (broker, WireEnd::Client(name)) if is_lesson_client(name) => {
+            (MessageEndpoint::Client(name), broker) | (broker, MessageEndpoint::Client(name))
+                if is_lesson_client(name) =>
+            {
                 (name, broker)
             }
             _ => continue,
@@ -142,21 +152,23 @@ fn client_progress(view: &ClusterView) -> Vec<(Arc<str>, ClientProgress)> {
                 progress.in_flight = None;
             }
             (None, true) => {
-                *progress =
-                    ClientProgress { last: format!("{} from {broker}", message.summary), ..ClientProgress::default() }
+                *progress = LessonClientStatus {
+                    last: format!("{} from {broker}", message.summary),
+                    ..LessonClientStatus::default()
+                }
             }
             (None, false) => progress.in_flight = Some(format!("{broker}: {}", message.summary)),
         }
     }
-    let mut clients: Vec<(Arc<str>, ClientProgress)> = clients.into_iter().collect();
+    let mut clients: Vec<(Arc<str>, LessonClientStatus)> = clients.into_iter().collect();
     clients.sort_by_key(|(_, progress)| (progress.failures == 0, progress.in_flight.is_none()));
     clients
 }
 
 /// The error of a message.
-fn message_error(message: &WireMessage, broker: &WireEnd) -> Option<String> {
+fn message_error(message: &MessageRow, broker: &MessageEndpoint) -> Option<String> {
     match (message.state, message.error) {
-        (WireState::Dropped(_, reason), _) => Some(format!("{broker}: {reason}")),
+        (MessageDelivery::Dropped(_, reason), _) => Some(format!("{broker}: {reason}")),
         (_, Some(error)) => Some(format!("{broker} answers {error}")),
         _ => None,
     }

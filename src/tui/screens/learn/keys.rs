@@ -2,8 +2,8 @@
 
 use super::update::{self, if_lesson_open, if_user_controls};
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
-    help_only, hint_only, key, space_hint,
+    CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    help_only, hint_only, key, pause_key_hint,
 };
 use crate::model::Model;
 use crate::update::{changes, open_consume_form, open_produce_form, open_topic_form};
@@ -17,21 +17,23 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only("→", "continue"),
     help_only("a b c …", "predict an answer").screen_handled(),
     help_only("←", "one step back").hint(3, "←", |model| rewind_hint(model, "back")),
-    key("r", "repeat this step", update::replay_step).overriding().hint(4, "r", |model| rewind_hint(model, "again")),
+    key("r", "repeat this step", update::replay_step)
+        .overrides_global()
+        .hint(4, "r", |model| rewind_hint(model, "again")),
     help_only("g", "start again"),
     help_only("1 – 8", "other screens; 9 returns").hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
-    key("t", "try it yourself", update::toggle_try_out).hint(7, "t", try_out_hint),
+    key("t", "try it yourself", update::toggle_free_play).hint(7, "t", try_out_hint),
     key("/", "", update::search).hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
     help_only("P", "presenter mode, for a class").hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
     help_only("#", "count hands").screen_handled(),
     help_only("Ctrl-↑ Ctrl-↓", "text size").screen_handled(),
-    KILL.unlisted(|model| if_lesson_open(model, changes::kill)),
-    RESTART.unlisted(|model| if_lesson_open(model, changes::restart)),
-    SUSPEND.unlisted(|model| if_lesson_open(model, changes::suspend)),
-    POWER_LOSS.unlisted(|model| if_lesson_open(model, changes::power_loss)),
+    KILL.unlisted(|model| if_lesson_open(model, changes::kill_broker)),
+    RESTART.unlisted(|model| if_lesson_open(model, changes::restart_broker)),
+    SUSPEND.unlisted(|model| if_lesson_open(model, changes::toggle_suspend)),
+    POWER_LOSS.unlisted(|model| if_lesson_open(model, changes::cut_broker_power)),
     CUT.unlisted(|model| if_lesson_open(model, changes::open_cut_menu)),
     help_only("x", "all actions")
-        .needs(Requirement::Cluster)
+        .requires(HostCapability::Cluster)
         .present_only()
         .unlisted(|model| if_lesson_open(model, changes::open_actions)),
     PRODUCE.unlisted(|model| if_user_controls(model, open_produce_form)),
@@ -40,18 +42,18 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DELETE_TOPIC.unlisted(|model| if_lesson_open(model, |model| if_user_controls(model, changes::delete_topic))),
     help_only("K R S O X x", "inject faults, after t"),
     hint_only("Space", 5, |model| {
-        if model.view.host.world.is_some() { lesson_hint(model, |_| space_hint(&model.view)) } else { "" }
+        if model.view.host.world.is_some() { lesson_hint(model, |_| pause_key_hint(&model.view)) } else { "" }
     }),
     key("Esc", "leave the lesson", update::go_back)
         .hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
 ];
 
-/// A word for the open lesson; none in the list of lessons.
+/// The hint for the open lesson; none in the list of lessons.
 fn lesson_hint(model: &Model, word: impl Fn(&LessonView) -> &'static str) -> &'static str {
     model.view.lesson.as_ref().map_or("", word)
 }
 
-/// A word, if the lesson can go back.
+/// The hint, if the lesson can go back.
 fn rewind_hint(model: &Model, word: &'static str) -> &'static str {
     lesson_hint(model, |lesson| if lesson.can_go_back { word } else { "" })
 }

@@ -2,21 +2,21 @@
 
 use super::LearnScreen;
 use crate::glyphs;
-use crate::layout::{FrameLayout, WidthClass};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
-use crate::numbers::plural;
+use crate::numbers::pluralize;
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_lessons::lessons as all;
 use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
 /// The list, and the description of the selected lesson.
-fn areas(frame: FrameLayout) -> (Rect, Rect) {
+fn areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = frame.body;
-    if frame.width == WidthClass::Narrow {
+    if frame.width == WidthBreakpoint::Narrow {
         let detail_rows = 5;
         let list =
             Rect { x: body.x + 1, width: body.width - 2, height: body.height.saturating_sub(detail_rows), ..body };
@@ -36,7 +36,7 @@ fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleRa
 }
 
 /// The lesson at a place.
-pub(super) fn row_at(screen: &LearnScreen, frame: FrameLayout, at: (u16, u16)) -> Option<usize> {
+pub(super) fn row_at(screen: &LearnScreen, frame: ScreenLayout, at: (u16, u16)) -> Option<usize> {
     let (list, _) = areas(frame);
     let row = list.contains(at.into()).then(|| usize::from(at.1 - list.y))?;
     let total = screen.matching_lessons().len();
@@ -50,7 +50,7 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     Some(FilterPrompt { input, match_count: model.learn.matching_lessons().len(), escape_hint: " show all" })
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout) {
     let (list, detail) = areas(frame);
     let theme = pen.theme;
     let lessons = screen.matching_lessons();
@@ -62,11 +62,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) 
         return;
     }
     let shown = visible_lessons(screen, lessons.len(), list.height);
-    let selected = screen.selected().map(|lesson| &lesson.name);
+    let selected = screen.selected_lesson().map(|lesson| &lesson.name);
     for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
         let is_selected = selected == Some(&lesson.name);
         if is_selected {
-            pen.draw_selection(list, list.x, y, Background::Selection);
+            pen.draw_selection(list, list.x, y, BackgroundRole::Selection);
         }
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };
@@ -89,9 +89,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) 
             pen.text_right(at + 1, list.right() - 1, y, &format!("{right} of {answered}"), theme.fg(ColorRole::Dim));
         }
     }
-    pen.more_line(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
-    if let Some(lesson) = screen.selected() {
-        draw_description(pen, lesson, detail, frame.width == WidthClass::Narrow);
+    pen.draw_more_line(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
+    if let Some(lesson) = screen.selected_lesson() {
+        draw_description(pen, lesson, detail, frame.width == WidthBreakpoint::Narrow);
     }
 }
 
@@ -125,7 +125,7 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         line(pen, "", ColorRole::Text);
         let world = format!(
             "It runs on {} of its own; your cluster keeps running.",
-            plural(u64::from(lesson.brokers), "broker")
+            pluralize(u64::from(lesson.brokers), "broker")
         );
         line(pen, &world, ColorRole::Dim);
         line(pen, "", ColorRole::Text);

@@ -12,24 +12,24 @@ mod view;
 pub mod votes;
 
 pub use state::{LearnScreen, LessonScores};
-pub use view::{screen_for_focus, stage_frame};
+pub use view::{cluster_pane_layout, screen_for_focus};
 
 pub(crate) use update::open;
 pub(crate) use view::draw_headline;
 
 use super::{Screen, ScreenSpec, wire};
-use crate::keymap::{KeyTable, key};
+use crate::keymap::{ScreenKeymap, key};
 
-/// What the screen brings.
+/// The name, keys and handlers of the Learn screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
-    tab: key("9", "lessons", |model| super::show(model, Screen::Learn)).runs(&["learn"]),
-    keys: KeyTable(keys::KEYS),
+    tab: key("9", "lessons", |model| super::show(model, Screen::Learn)).with_commands(&["learn"]),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         if model.view.lesson.is_some() {
             (model.displayed_screen().spec().request)(model, want);
-            // A lesson shows how its clients do.
+            // A lesson shows the status of its clients.
             (wire::SPEC.request)(model, want);
         }
     },

@@ -4,22 +4,22 @@
 //! Invariants: the described part of the cluster is always visible. If large letters need its space, the text becomes
 //! small, the answers first. The rest of a shortened answer stands below it in small letters.
 
-use super::text::{LessonText, choice_letter};
-use super::votes::Votes;
+use super::text::{RenderedLesson, choice_letter};
+use super::votes::QuizVotes;
 use crate::glyphs;
-use crate::layout::FrameLayout;
+use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, styled, styled_width, wrap};
-use crate::theme::{Background, ColorRole, Theme};
+use crate::theme::{BackgroundRole, ColorRole, Theme};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
-use crate::widgets::styled_text::StyledRow;
-use kafkarium_observer::lesson_model::{QuizQuestion, ShownPart};
+use crate::widgets::styled_text::StyledLine;
+use kafkarium_observer::lesson_model::{QuizQuestion, ShownLessonPart};
 use kafkarium_observer::view::{ClusterView, LessonPage, LessonState, LessonView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
 /// The least rows for the part of the cluster that a lesson describes.
-const STAGE_ROWS: u16 = 8;
+const CLUSTER_ROWS_MIN: u16 = 8;
 /// The most lines of large letters in a short text.
 const LINES_MAX: usize = 2;
 
@@ -39,14 +39,14 @@ pub fn leading_clauses(sentence: &str, letters: usize) -> &str {
 }
 
 /// A text that is wrapped into lines, in large or small letters.
-struct TextBlock {
+struct PresenterText {
     lines: Vec<String>,
     is_large: bool,
 }
 
-impl TextBlock {
-    fn new(text: &str, cells: u16, is_large: bool) -> TextBlock {
-        TextBlock { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
+impl PresenterText {
+    fn new(text: &str, cells: u16, is_large: bool) -> PresenterText {
+        PresenterText { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
     }
 
     fn height(&self) -> u16 {
@@ -65,46 +65,49 @@ impl TextBlock {
 }
 
 /// The text below the cluster in presenter mode.
-enum Footer<'a> {
+enum PresenterFooter<'a> {
     /// A question's choices.
     Choices(&'a QuizQuestion, &'a LessonPage),
     /// A short line.
     Line(String),
     /// An unexpected response of the cluster, in full.
-    Failure(Vec<StyledRow>),
+    Failure(Vec<StyledLine>),
 }
 
-impl Footer<'_> {
-    fn new<'a>(lesson: &'a LessonView, theme: &Theme, cells: u16) -> Footer<'a> {
+impl PresenterFooter<'_> {
+    fn new<'a>(lesson: &'a LessonView, theme: &Theme, cells: u16) -> PresenterFooter<'a> {
         if matches!(lesson.state, LessonState::Broken(_)) {
-            let rows = LessonText::new(lesson, theme, cells).rows;
-            return Footer::Failure(rows[rows.len().saturating_sub(usize::from(STAGE_ROWS))..].to_vec());
+            let rows = RenderedLesson::new(lesson, theme, cells).rows;
+            return PresenterFooter::Failure(rows[rows.len().saturating_sub(usize::from(CLUSTER_ROWS_MIN))..].to_vec());
         }
         let letters = usize::from(cells / LARGE_LETTER_CELLS) * LINES_MAX;
         // Commands are for the presenter: a class reads sentences.
-        let is_prose = |page: &&LessonPage| matches!(page.part, ShownPart::Question(_) | ShownPart::Text(_));
+        let is_prose =
+            |page: &&LessonPage| matches!(page.part, ShownLessonPart::Question(_) | ShownLessonPart::Text(_));
         match lesson.pages.iter().rev().find(is_prose) {
             Some(page) => match &page.part {
-                ShownPart::Question(question) => Footer::Choices(question, page),
-                ShownPart::Text(paragraph) => {
+                ShownLessonPart::Question(question) => PresenterFooter::Choices(question, page),
+                ShownLessonPart::Text(paragraph) => {
                     let text = paragraph.text();
                     let first = text.split_inclusive(['.', '?']).next().unwrap_or_default();
-                    Footer::Line(leading_clauses(first, letters).to_owned())
+                    PresenterFooter::Line(leading_clauses(first, letters).to_owned())
                 }
-                ShownPart::Command { .. } | ShownPart::Scene(_) => Footer::Line(String::new()),
+                ShownLessonPart::Command { .. } | ShownLessonPart::LessonScene(_) => {
+                    PresenterFooter::Line(String::new())
+                }
             },
-            None => Footer::Line(String::new()),
+            None => PresenterFooter::Line(String::new()),
         }
     }
 
     fn height(&self, cells: u16, is_large: bool) -> u16 {
         match self {
-            Footer::Choices(question, page) => {
-                layout_choices(question, page, cells, is_large).iter().map(ChoiceBlock::height).sum()
+            PresenterFooter::Choices(question, page) => {
+                layout_choices(question, page, cells, is_large).iter().map(PresenterChoice::height).sum()
             }
-            Footer::Line(line) if line.is_empty() => 0,
-            Footer::Line(line) => TextBlock::new(line, cells, is_large).height(),
-            Footer::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
+            PresenterFooter::Line(line) if line.is_empty() => 0,
+            PresenterFooter::Line(line) => PresenterText::new(line, cells, is_large).height(),
+            PresenterFooter::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
         }
     }
 }
@@ -112,21 +115,21 @@ impl Footer<'_> {
 /// Draws the lesson over everything.
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
-    pen.clear(area, Background::Canvas);
+    pen.clear(area, BackgroundRole::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
-    let footer = Footer::new(lesson, theme, inside.width);
+    let footer = PresenterFooter::new(lesson, theme, inside.width);
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
     let caption = match &footer {
-        Footer::Choices(question, _) => last_sentence(&question.text),
+        PresenterFooter::Choices(question, _) => last_sentence(&question.text),
         _ => title,
     };
     // Letters shrink until the described part has its rows.
     let sizes: &[(bool, bool)] =
         if model.learn.small_letters { &[(false, false)] } else { &[(true, true), (true, false), (false, false)] };
-    let head = |is_large| TextBlock::new(caption, inside.width, is_large);
+    let head = |is_large| PresenterText::new(caption, inside.width, is_large);
     let rest = |&&(head_is_large, is_large): &&(bool, bool)| {
         let taken = head(head_is_large).height() + footer.height(inside.width, is_large) + 2;
-        inside.height.saturating_sub(taken) >= STAGE_ROWS
+        inside.height.saturating_sub(taken) >= CLUSTER_ROWS_MIN
     };
     let (head_is_large, is_large) = sizes.iter().find(rest).copied().unwrap_or((false, false));
     let head = head(head_is_large);
@@ -135,11 +138,13 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
     let rows = footer.height(inside.width, is_large).min(inside.bottom().saturating_sub(y));
     let foot = Rect { y: inside.bottom() - rows, height: rows, ..inside };
     match &footer {
-        Footer::Choices(question, page) => {
+        PresenterFooter::Choices(question, page) => {
             draw_choices(pen, &model.learn.votes, lesson, (question, page), foot, is_large);
         }
-        Footer::Line(line) => TextBlock::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text)),
-        Footer::Failure(lines) => {
+        PresenterFooter::Line(line) => {
+            PresenterText::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text))
+        }
+        PresenterFooter::Failure(lines) => {
             for (row, y) in lines.iter().zip(foot.y..foot.bottom()) {
                 pen.styled_text(foot.x, y, foot.width, row);
             }
@@ -147,18 +152,18 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
     }
     let stage = Rect { x: area.x, width: area.width, y, height: foot.y.saturating_sub(y + 1) };
     if stage.height >= 4 {
-        super::view::draw_focused_screen(pen, model, view, lesson, FrameLayout::within(stage));
+        super::view::draw_focused_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
     }
     draw_keys(pen, model, lesson, area);
 }
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.
-struct ChoiceBlock {
-    block: TextBlock,
+struct PresenterChoice {
+    block: PresenterText,
     full_text: String,
 }
 
-impl ChoiceBlock {
+impl PresenterChoice {
     /// With the row below it for the complete text or the hands.
     fn height(&self) -> u16 {
         self.block.height() + 1
@@ -175,10 +180,10 @@ fn indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
     (mark, mark + if is_large { 2 * LARGE_LETTER_CELLS } else { 4 })
 }
 
-fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<ChoiceBlock> {
+fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterChoice> {
     let cells = cells.saturating_sub(indent(page, is_large).1);
     let unshortened =
-        |text: &str| ChoiceBlock { block: TextBlock::new(text, cells, is_large), full_text: String::new() };
+        |text: &str| PresenterChoice { block: PresenterText::new(text, cells, is_large), full_text: String::new() };
     let texts = question.choices.iter().map(|choice| choice.text.as_str());
     if !is_large {
         return texts.map(unshortened).collect();
@@ -190,7 +195,7 @@ fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_lar
     let of = |(text, gist): (&str, &str)| {
         let is_complete = gist.len() >= text.trim().trim_end_matches('.').len();
         let full_text = if is_complete { String::new() } else { text.to_owned() };
-        ChoiceBlock { block: TextBlock::new(gist, cells, true), full_text }
+        PresenterChoice { block: PresenterText::new(gist, cells, true), full_text }
     };
     if are_distinct { texts.zip(gists).map(of).collect() } else { texts.map(unshortened).collect() }
 }
@@ -198,7 +203,7 @@ fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_lar
 /// The choices, one below the other.
 fn draw_choices(
     pen: &mut Pen<'_>,
-    votes: &Votes,
+    votes: &QuizVotes,
     lesson: &LessonView,
     (question, page): (&QuizQuestion, &LessonPage),
     area: Rect,
@@ -207,7 +212,7 @@ fn draw_choices(
     let theme = pen.theme;
     let (mark, indent) = indent(page, is_large);
     let mut y = area.y;
-    for (index, ChoiceBlock { block, full_text }) in
+    for (index, PresenterChoice { block, full_text }) in
         layout_choices(question, page, area.width, is_large).iter().enumerate()
     {
         let choice = &question.choices[index];
@@ -220,15 +225,15 @@ fn draw_choices(
         };
         let row = Rect { y, height: block.height().min(area.bottom().saturating_sub(y)), ..area };
         if is_chosen && !page.is_revealed {
-            pen.set_background(row, Background::Selection);
+            pen.set_background(row, BackgroundRole::Selection);
         }
         let key = choice_letter(index).to_ascii_uppercase().to_string();
         let key_role = if page.is_revealed { role } else { ColorRole::Focus };
         if page.is_revealed && (choice.is_right || is_chosen) {
-            draw_verdict(pen, row, choice.is_right, is_large, theme.bold(role));
+            draw_answer_mark(pen, row, choice.is_right, is_large, theme.bold(role));
         }
         let beside = Rect { x: row.x + mark, width: row.width.saturating_sub(mark), ..row };
-        TextBlock { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
+        PresenterText { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
         let text = Rect { x: row.x + indent, width: row.width.saturating_sub(indent), ..row };
         block.draw(pen, text, theme.bold(role));
         y += block.height() + 1;
@@ -240,7 +245,7 @@ fn draw_choices(
 }
 
 /// `✓` or `✕` as large as the letter beside it: the font of large letters has neither.
-fn draw_verdict(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style: Style) {
+fn draw_answer_mark(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: bool, style: Style) {
     const RIGHT: [&str; 4] = ["   ▟", "▖ ▟▘", "▜▟▘ ", " ▘  "];
     const WRONG: [&str; 4] = ["▜▖▗▛", " ▜▛ ", "▗▛▜▖", "▀  ▀"];
     if !is_large {
@@ -290,7 +295,7 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
     let step = format!("{}  {} / {}  ", lesson.lesson.title, lesson.scene + 1, lesson.lesson.scenes.len());
     let right = [
         styled(step, theme.fg(ColorRole::Dim)),
-        styled(state, theme.chip(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
+        styled(state, theme.badge(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
     ];
     pen.styled_text_right(area.x + styled_width(&row), area.right(), y, &right);
 }

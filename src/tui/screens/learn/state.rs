@@ -1,10 +1,10 @@
 //! The state of the Learn screen.
 
-use super::votes::Votes;
+use super::votes::QuizVotes;
 use crate::list::ListState;
 use crate::search::lesson_matches;
 use kafkarium_lessons::lessons;
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::LessonView;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,8 +29,8 @@ pub struct LearnScreen {
     pub focus: Option<LessonFocus>,
     /// Presenter mode has small letters.
     pub small_letters: bool,
-    /// The hands that a class raised.
-    pub votes: Votes,
+    /// The votes of a class.
+    pub votes: QuizVotes,
 }
 
 impl LearnScreen {
@@ -41,13 +41,13 @@ impl LearnScreen {
     }
 
     /// The selected lesson; `None` if none matches the filter.
-    pub fn selected(&self) -> Option<&'static Lesson> {
+    pub fn selected_lesson(&self) -> Option<&'static Lesson> {
         let listed = self.matching_lessons();
         listed.get(self.list.index.min(listed.len().saturating_sub(1))).copied()
     }
 
     /// Selects a lesson, and removes the filter.
-    pub fn select(&mut self, name: &str) {
+    pub fn select_lesson(&mut self, name: &str) {
         let index = lessons().iter().position(|lesson| lesson.name == name);
         if let Some(index) = index {
             self.list.filter.clear();
@@ -58,14 +58,14 @@ impl LearnScreen {
     /// The number of choices of the last question.
     pub fn choice_count(&self, lesson: &LessonView) -> usize {
         match lesson.pages.last().map(|page| &page.part) {
-            Some(ShownPart::Question(question)) => question.choices.len(),
+            Some(ShownLessonPart::Question(question)) => question.choices.len(),
             _ => 0,
         }
     }
 
     /// Another lesson starts, or this one again: its text is new.
     pub fn reset(&mut self) {
-        (self.focus, self.votes) = (None, Votes::default());
+        (self.focus, self.votes) = (None, QuizVotes::default());
         (self.scroll, self.last_text_state, self.first_unread_page) = (0, (0, 0, false), 0);
     }
 }

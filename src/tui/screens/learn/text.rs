@@ -6,10 +6,12 @@
 use crate::glyphs;
 use crate::pen::{StyledText, styled, width};
 use crate::theme::{ColorRole, Theme};
-use crate::widgets::styled_text::{self, StyledRow};
+use crate::widgets::styled_text::{self, StyledLine};
 use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
-use kafkarium_observer::lesson_model::{LessonLine, LineAction, Paragraph, QuizQuestion, ShownPart, TextSpan};
+use kafkarium_observer::lesson_model::{
+    LessonLine, LessonLineAction, Paragraph, QuizQuestion, ShownLessonPart, TextSpan,
+};
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 
 /// The most rows of a command's output; the text has the important parts.
@@ -19,8 +21,8 @@ pub(crate) const MAX_WIDTH: u16 = 60;
 
 /// The text of a lesson, in rows.
 #[derive(Debug, Clone, Default)]
-pub struct LessonText {
-    pub rows: Vec<StyledRow>,
+pub struct RenderedLesson {
+    pub rows: Vec<StyledLine>,
     /// The first row of each page.
     pub pages: Vec<usize>,
     /// The rows of each answer of the last question, from and to.
@@ -34,18 +36,18 @@ pub(crate) fn choice_letter(index: usize) -> char {
     char::from(b'a' + u8::try_from(index.min(25)).unwrap_or(25))
 }
 
-impl LessonText {
+impl RenderedLesson {
     /// The rows of the present scene, so far.
-    pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> LessonText {
+    pub fn new(lesson: &LessonView, theme: &Theme, cells: u16) -> RenderedLesson {
         let cells = cells.clamp(8, MAX_WIDTH);
-        let mut text = LessonText::default();
+        let mut text = RenderedLesson::default();
         for page in lesson.pages.iter() {
             text.pages.push(text.rows.len());
             match &page.part {
-                ShownPart::Scene(_) => {}
-                ShownPart::Text(paragraph) => text.push_paragraph(paragraph, theme, cells),
-                ShownPart::Command { line, output } => text.push_command(line, output, theme, cells),
-                ShownPart::Question(question) => text.push_question(question, page, theme, cells),
+                ShownLessonPart::LessonScene(_) => {}
+                ShownLessonPart::Text(paragraph) => text.push_paragraph(paragraph, theme, cells),
+                ShownLessonPart::Command { line, output } => text.push_command(line, output, theme, cells),
+                ShownLessonPart::Question(question) => text.push_question(question, page, theme, cells),
             }
         }
         text.push_state(lesson, theme, cells);
@@ -55,7 +57,7 @@ impl LessonText {
     /// An empty row, unless there is one or nothing before it.
     fn push_blank_row(&mut self) {
         if self.rows.last().is_some_and(|row| !row.is_empty()) {
-            self.rows.push(StyledRow::new());
+            self.rows.push(StyledLine::new());
         }
     }
 
@@ -93,7 +95,7 @@ impl LessonText {
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
     fn push_command(&mut self, line: &LessonLine, output: &str, theme: &Theme, cells: u16) {
-        if !matches!(line.action, LineAction::Command(_) | LineAction::Advance(_)) {
+        if !matches!(line.action, LessonLineAction::Command(_) | LessonLineAction::Advance(_)) {
             return;
         }
         let follows = self.rows.last().is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
@@ -106,7 +108,8 @@ impl LessonText {
             cells,
         );
         // The result of a `wait` is in its line.
-        let is_wait = matches!(&line.action, LineAction::Command(command) if matches!(**command, Command::Wait { .. }));
+        let is_wait =
+            matches!(&line.action, LessonLineAction::Command(command) if matches!(**command, Command::Wait { .. }));
         let is_silent = is_wait || output == format!("`{}` is done.", line.text);
         let lines: Vec<&str> = output.lines().filter(|_| !is_silent).collect();
         let is_table = lines.iter().any(|line| line.trim().contains("  "));
@@ -130,7 +133,7 @@ impl LessonText {
 
     fn push_question(&mut self, question: &QuizQuestion, page: &LessonPage, theme: &Theme, cells: u16) {
         self.push_blank_row();
-        self.rows.push(vec![styled(" Predict ", theme.chip(ColorRole::Focus))]);
+        self.rows.push(vec![styled(" Predict ", theme.badge(ColorRole::Focus))]);
         self.push_wrapped(
             styled("", theme.bold(ColorRole::Text)),
             &[styled(question.text.as_str(), theme.bold(ColorRole::Text))],
@@ -177,7 +180,7 @@ impl LessonText {
             }
             LessonState::Broken(reason) => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The cluster differs ", theme.chip(ColorRole::Dead))]);
+                self.rows.push(vec![styled(" The cluster differs ", theme.badge(ColorRole::Dead))]);
                 for line in reason.lines() {
                     self.push_wrapped(
                         styled("", theme.fg(ColorRole::Dead)),
@@ -188,7 +191,7 @@ impl LessonText {
             }
             LessonState::Finished => {
                 self.push_blank_row();
-                self.rows.push(vec![styled(" The end ", theme.chip(ColorRole::Sync))]);
+                self.rows.push(vec![styled(" The end ", theme.badge(ColorRole::Sync))]);
                 let (right, answered) = lesson.score;
                 if answered > 0 {
                     let score = format!("You predicted {right} of {answered} right.");

@@ -3,18 +3,18 @@
 //! Invariants: new text is visible before the lesson continues. A lesson has its own cluster, so selections and marks
 //! are not shared with the user's cluster.
 
-use super::text::LessonText;
+use super::text::RenderedLesson;
 use super::{LearnScreen, list, view as look};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::keymap::KeyAction;
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::Overlay;
+use crate::overlays::Dialog;
 use crate::overlays::confirm::ConfirmDialog;
-use crate::screens::{Click, Screen, partition};
-use crate::update::{dismiss, open_help};
+use crate::screens::{MouseClick, Screen, partition};
+use crate::update::{dismiss_notices, open_help};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
@@ -49,12 +49,12 @@ fn awaits_answer(lesson: &LessonView) -> bool {
 }
 
 /// A key of movement: in the list of lessons; in a lesson through its steps, the answers or the text.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         match to {
-            ListMove::Right => return advance(model),
-            ListMove::Left => {}
+            SelectionMove::Right => return advance(model),
+            SelectionMove::Left => {}
             _ => {
                 let total = model.learn.matching_lessons().len();
                 model.learn.list.move_selection(to, total, 10, |_| Some(()));
@@ -63,26 +63,26 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
         return Vec::new();
     };
     match to {
-        ListMove::Right => return advance(model),
-        ListMove::Left => return vec![Cmd::Lesson(LessonAction::Back)],
-        ListMove::First => return vec![Cmd::Lesson(LessonAction::Restart)],
-        ListMove::Up | ListMove::Down if awaits_answer(lesson) => {
+        SelectionMove::Right => return advance(model),
+        SelectionMove::Left => return vec![Cmd::Lesson(LessonAction::Back)],
+        SelectionMove::First => return vec![Cmd::Lesson(LessonAction::Restart)],
+        SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
             let (choices, last) =
                 (model.learn.choice_count(lesson), model.learn.choice_count(lesson).saturating_sub(1));
             let choice = match chosen_answer(lesson) {
                 Some(now) => to.apply(now, choices, 1),
-                None if to == ListMove::Up => last,
+                None if to == SelectionMove::Up => last,
                 None => 0,
             };
             return vec![Cmd::Lesson(LessonAction::Choose(choice))];
         }
-        ListMove::Up | ListMove::Down => scroll(model, lesson, to == ListMove::Down, 1),
-        ListMove::PageUp => scroll(model, lesson, false, 8),
-        ListMove::PageDown if !lesson.is_away => {
+        SelectionMove::Up | SelectionMove::Down => scroll(model, lesson, to == SelectionMove::Down, 1),
+        SelectionMove::PageUp => scroll(model, lesson, false, 8),
+        SelectionMove::PageDown if !lesson.is_away => {
             scroll_page(model, lesson);
         }
-        ListMove::Last => scroll(model, lesson, true, usize::MAX),
-        ListMove::PageDown => {}
+        SelectionMove::Last => scroll(model, lesson, true, usize::MAX),
+        SelectionMove::PageDown => {}
     }
     Vec::new()
 }
@@ -92,7 +92,7 @@ pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
     if model.view.lesson.is_some() {
         return open_help(model);
     }
-    model.learn.list.open_filter();
+    model.learn.list.start_filter_input();
     Vec::new()
 }
 
@@ -100,7 +100,7 @@ pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn advance(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        return model.learn.selected().map_or_else(Vec::new, |demo| open(model, demo));
+        return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open(model, demo));
     };
     if !lesson.is_away && scroll_page(model, lesson) {
         return Vec::new();
@@ -122,21 +122,21 @@ pub(super) fn replay_step(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Gives the lesson's cluster to the reader, or takes it back.
-pub(super) fn toggle_try_out(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_free_play(model: &mut Model) -> Vec<Cmd> {
     if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::TryOut)])
 }
 
-/// Leaves the lesson, after a question, or closes the list.
+/// Leaves the lesson, after a confirmation, or closes the list.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
         return Vec::new();
     }
     let view = Arc::clone(&model.view);
     if let Some(lesson) = &view.lesson {
         return leave_lesson(model, lesson);
     }
-    match model.learn.selected().filter(|_| !model.learn.list.filter.is_empty()) {
-        Some(demo) => model.learn.select(&demo.name),
+    match model.learn.selected_lesson().filter(|_| !model.learn.list.filter.is_empty()) {
+        Some(demo) => model.learn.select_lesson(&demo.name),
         None if !model.learn.list.filter.is_empty() => model.learn.list.filter.clear(),
         None => model.screen = Screen::Cluster,
     }
@@ -155,10 +155,10 @@ pub(super) fn if_user_controls(model: &mut Model, action: KeyAction) -> Vec<Cmd>
 }
 
 /// Opens a lesson, as `learn NAME` does.
-pub(crate) fn open(model: &mut Model, demo: &Lesson) -> Vec<Cmd> {
+pub(crate) fn open(model: &mut Model, lesson: &Lesson) -> Vec<Cmd> {
     model.screen = Screen::Learn;
-    model.learn.select(&demo.name);
-    vec![Cmd::Lesson(LessonAction::Open(demo.name.as_str().into()))]
+    model.learn.select_lesson(&lesson.name);
+    vec![Cmd::Lesson(LessonAction::Open(lesson.name.as_str().into()))]
 }
 
 fn chosen_answer(lesson: &LessonView) -> Option<usize> {
@@ -172,7 +172,7 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
         return vec![cmd];
     }
     let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
-    model.overlays.push(Overlay::Confirm(ConfirmDialog {
+    model.overlays.push(Dialog::Confirm(ConfirmDialog {
         title: "Leave the lesson?".into(),
         text: format!("You are at step {step} of {steps}. It starts over when you open it again."),
         kafka_command: String::new(),
@@ -186,9 +186,9 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
 }
 
 /// The text as it is drawn, and the number of visible rows.
-fn lesson_text(model: &Model, lesson: &LessonView) -> Option<(LessonText, usize)> {
-    let area = look::layout(model.frame()?, lesson.lesson.scenes.len()).text;
-    Some((LessonText::new(lesson, &model.theme, area.width), usize::from(area.height)))
+fn lesson_text(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
+    let area = look::layout(model.layout()?, lesson.lesson.scenes.len()).text;
+    Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
 /// Scrolls down. False if the end was visible.
@@ -214,7 +214,7 @@ fn scroll(model: &mut Model, lesson: &LessonView, is_down: bool, by: usize) {
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     match &view.lesson {
-        Some(lesson) => follow_lesson(model, lesson),
+        Some(lesson) => sync_with_lesson(model, lesson),
         None if model.learn.focus.is_some() => {
             let LearnScreen { list, scores, .. } = std::mem::take(&mut model.learn);
             model.learn = LearnScreen { list, scores, ..LearnScreen::default() };
@@ -224,7 +224,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn follow_lesson(model: &mut Model, lesson: &LessonView) {
+fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     if lesson.state == LessonState::Finished {
         model.learn.scores.insert(lesson.lesson.name.as_str().into(), lesson.score);
     }
@@ -268,7 +268,7 @@ fn apply_focus(model: &mut Model, focus: &LessonFocus) {
 }
 
 /// A click selects a lesson or an answer.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         model.learn.list.index = list::row_at(&model.learn, frame, click.at)?;

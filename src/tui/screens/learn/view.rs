@@ -14,19 +14,19 @@
 //! ```
 //! Invariants: the right side is drawn by the code of the other screens. Drawing and keys share [`layout`].
 
-use super::text::{self, LessonText};
+use super::text::{self, RenderedLesson};
 use super::{activity, keys, list};
 use crate::glyphs;
-use crate::keymap::KeyTable;
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::keymap::ScreenKeymap;
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::{format_time, plural};
+use crate::numbers::{format_time, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screens::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
-use kafkarium_observer::lesson_model::{LessonFocus, ShownPart};
+use crate::theme::{BackgroundRole, ColorRole};
+use crate::widgets::hints::KeyHintRow;
+use kafkarium_observer::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::{ClusterView, LessonState, LessonView};
 use ratatui::layout::Rect;
 
@@ -39,23 +39,23 @@ pub(super) struct LessonLayout {
     pub steps: Rect,
     pub text: Rect,
     /// The part of the cluster that the lesson describes.
-    pub stage: Rect,
+    pub cluster_pane: Rect,
     /// Other events; no height if there is no room.
     pub activity: Rect,
 }
 
 /// The areas for a lesson with this many steps.
-pub(super) fn layout(frame: FrameLayout, steps: usize) -> LessonLayout {
+pub(super) fn layout(frame: ScreenLayout, steps: usize) -> LessonLayout {
     let body = frame.body;
     let none = Rect { height: 0, ..body };
-    if frame.width == WidthClass::Narrow {
-        let stage = (body.height * 2 / 5).clamp(4, 16);
-        let panel = Rect { height: body.height.saturating_sub(stage), ..body };
+    if frame.width == WidthBreakpoint::Narrow {
+        let cluster_pane = (body.height * 2 / 5).clamp(4, 16);
+        let panel = Rect { height: body.height.saturating_sub(cluster_pane), ..body };
         let text = Rect { x: panel.x + 1, width: panel.width.saturating_sub(2), ..panel };
-        let stage = Rect { y: panel.bottom(), height: stage, ..body };
-        return LessonLayout { panel, steps: none, text, stage, activity: none };
+        let cluster_pane = Rect { y: panel.bottom(), height: cluster_pane, ..body };
+        return LessonLayout { panel, steps: none, text, cluster_pane, activity: none };
     }
-    let wide = if frame.width == WidthClass::Medium { 50 } else { text::MAX_WIDTH + 4 };
+    let wide = if frame.width == WidthBreakpoint::Medium { 50 } else { text::MAX_WIDTH + 4 };
     let panel = Rect { width: wide, ..body };
     let inside = Rect {
         x: panel.x + 2,
@@ -69,18 +69,24 @@ pub(super) fn layout(frame: FrameLayout, steps: usize) -> LessonLayout {
     let text = Rect { y: steps.bottom(), height: inside.height - steps.height, ..inside };
     let right = Rect { x: panel.right() + 1, width: body.width.saturating_sub(wide + 1), ..body };
     let below = match frame.height {
-        HeightClass::Short => 0,
-        HeightClass::Middle => 7,
-        HeightClass::Tall => 10,
+        HeightBreakpoint::Short => 0,
+        HeightBreakpoint::Middle => 7,
+        HeightBreakpoint::Tall => 10,
     };
-    let stage = Rect { height: right.height.saturating_sub(below), ..right };
-    LessonLayout { panel, steps, text, stage, activity: Rect { y: stage.bottom(), height: below, ..right } }
+    let cluster_pane = Rect { height: right.height.saturating_sub(below), ..right };
+    LessonLayout {
+        panel,
+        steps,
+        text,
+        cluster_pane,
+        activity: Rect { y: cluster_pane.bottom(), height: below, ..right },
+    }
 }
 
 /// The frame of the described part, below its title.
-pub fn stage_frame(frame: FrameLayout, steps: usize) -> FrameLayout {
-    let stage = layout(frame, steps).stage;
-    FrameLayout::within(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
+pub fn cluster_pane_layout(frame: ScreenLayout, steps: usize) -> ScreenLayout {
+    let stage = layout(frame, steps).cluster_pane;
+    ScreenLayout::for_lesson_pane(Rect { y: stage.y + 1, height: stage.height.saturating_sub(1), ..stage })
 }
 
 /// The screen that a lesson shows.
@@ -96,18 +102,18 @@ pub fn screen_for_focus(focus: &LessonFocus) -> Screen {
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(lesson) = &view.lesson else {
         list::draw(pen, &model.learn, frame);
         return;
     };
     let layout = layout(frame, lesson.lesson.scenes.len());
-    if frame.width > WidthClass::Narrow {
+    if frame.width > WidthBreakpoint::Narrow {
         pen.draw_pane(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
     draw_text(pen, lesson, model.learn.scroll, layout.text);
-    draw_stage(pen, model, view, lesson, layout.stage, frame);
+    draw_cluster_pane(pen, model, view, lesson, layout.cluster_pane, frame);
     if layout.activity.height > 1 {
         activity::draw(pen, view, layout.activity);
     }
@@ -131,30 +137,30 @@ fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
 
 /// The text, from a row on.
 fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) {
-    let text = LessonText::new(lesson, pen.theme, area.width);
+    let text = RenderedLesson::new(lesson, pen.theme, area.width);
     let below = text.rows.len().saturating_sub(scroll + usize::from(area.height));
     for ((at, row), y) in text.rows.iter().enumerate().skip(scroll).zip(area.y..area.bottom()) {
         if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
         pen.styled_text(area.x, y, area.width, row);
     }
     if below > 0 {
         let more = pen.theme.key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
-        pen.clear(Rect { y, height: 1, ..area }, Background::Canvas);
+        pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Canvas);
         pen.styled_text(area.x, y, area.width, &more);
     }
 }
 
 /// The described part, with its name and whether time passes.
-fn draw_stage(
+fn draw_cluster_pane(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
     lesson: &LessonView,
     area: Rect,
-    frame: FrameLayout,
+    frame: ScreenLayout,
 ) {
     let theme = pen.theme;
     let name = match &lesson.focus {
@@ -172,7 +178,7 @@ fn draw_stage(
     };
     let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
     pen.draw_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
-    draw_focused_screen(pen, model, view, lesson, stage_frame(frame, lesson.lesson.scenes.len()));
+    draw_focused_screen(pen, model, view, lesson, cluster_pane_layout(frame, lesson.lesson.scenes.len()));
 }
 
 /// The described part.
@@ -181,14 +187,15 @@ pub(super) fn draw_focused_screen(
     model: &Model,
     view: &ClusterView,
     lesson: &LessonView,
-    inner: FrameLayout,
+    inner: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let has_begun = lesson.scene > 0 || lesson.pages.iter().any(|page| matches!(page.part, ShownPart::Command { .. }));
+    let has_begun =
+        lesson.scene > 0 || lesson.pages.iter().any(|page| matches!(page.part, ShownLessonPart::Command { .. }));
     if !has_begun && !lesson.is_away {
         let brokers = view.brokers.len() as u64;
         let are = if brokers == 1 { "is" } else { "are" };
-        let text = format!("{} {are} about to start.", plural(brokers, "broker"));
+        let text = format!("{} {are} about to start.", pluralize(brokers, "broker"));
         let row = [
             styled(text, theme.fg(ColorRole::Dim)),
             styled("  ↵", theme.bold(ColorRole::Focus)),
@@ -202,13 +209,13 @@ pub(super) fn draw_focused_screen(
 }
 
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.
-pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: FrameLayout) {
+pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) =
-        (frame.area.x + u16::from(frame.width != WidthClass::Narrow), frame.headline, frame.area.right() - 1);
+        (frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow), frame.headline, frame.area.right() - 1);
     let (step, steps) = (lesson.scene + 1, lesson.lesson.scenes.len());
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
-    let mut pieces: Vec<StyledText<'_>> = vec![styled(format!(" {step} / {steps} "), theme.chip(ColorRole::Focus))];
+    let mut pieces: Vec<StyledText<'_>> = vec![styled(format!(" {step} / {steps} "), theme.badge(ColorRole::Focus))];
     if lesson.is_away {
         pieces.push(styled(" You are elsewhere.", theme.bold(ColorRole::Lag)));
         pieces.push(styled(" →", theme.bold(ColorRole::Focus)));
@@ -221,23 +228,23 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Frame
         }
     }
     let at = pen.styled_text(x, y, end.saturating_sub(x), &pieces) + 3;
-    let (played, beats) = lesson.beats;
+    let (played, beats) = lesson.progress;
     let cells = end.saturating_sub(at).min(40);
     if cells >= 12 && !lesson.is_away {
         let done = u16::try_from(usize::from(cells) * played / beats.max(1)).unwrap_or(cells).min(cells);
-        let after = pen.repeat(at, y, done, "━", theme.fg(ColorRole::Focus));
-        pen.repeat(after, y, cells - done, "─", theme.fg(ColorRole::Line));
+        let after = pen.repeat_glyph(at, y, done, "━", theme.fg(ColorRole::Focus));
+        pen.repeat_glyph(after, y, cells - done, "─", theme.fg(ColorRole::Line));
     }
 }
 
 /// The hint row of this screen. The effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
-    if let Some(armed) = &model.pending_confirm {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+    if let Some(pending) = &model.pending_confirm {
         let end = frame.area.right().saturating_sub(1);
-        return draw_confirm_hint(pen, armed, frame.area.x + 1, end, frame.hints);
+        return draw_confirm_hint(pen, pending, frame.area.x + 1, end, frame.hints);
     }
-    let row = HintRow::begin(pen, frame);
-    let mut hints: Vec<(&str, &str)> = KeyTable(keys::KEYS).hints(model);
+    let row = KeyHintRow::begin(pen, frame);
+    let mut hints: Vec<(&str, &str)> = ScreenKeymap(keys::KEYS).hints(model);
     let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
     let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));
     let letters = letters.map(|last| format!("a–{last}"));
@@ -250,19 +257,19 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::TimelineShare;
+    use crate::layout::TimelineHeight;
 
     #[test]
     fn nothing_overlaps_at_any_size() {
         for (columns, rows) in [(60, 16), (80, 24), (100, 30), (120, 36), (160, 45), (200, 60)] {
             for steps in [1, 5, 9] {
                 let frame =
-                    FrameLayout::new(Rect::new(0, 0, columns, rows), TimelineShare::Usual).expect("large enough");
+                    ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Usual).expect("large enough");
                 let layout = layout(frame, steps);
                 let context = format!("{columns}x{rows} {steps} {layout:?}");
-                assert!(layout.text.height >= 6 && layout.stage.height >= 4, "{context}");
-                assert!(layout.panel.intersection(layout.stage).is_empty(), "{context}");
-                assert!(layout.stage.intersection(layout.activity).is_empty(), "{context}");
+                assert!(layout.text.height >= 6 && layout.cluster_pane.height >= 4, "{context}");
+                assert!(layout.panel.intersection(layout.cluster_pane).is_empty(), "{context}");
+                assert!(layout.cluster_pane.intersection(layout.activity).is_empty(), "{context}");
                 assert!(layout.activity.bottom() <= frame.body.bottom(), "{context}");
                 assert!(layout.steps.intersection(layout.text).is_empty(), "{context}");
                 assert!(layout.panel.union(layout.text) == layout.panel, "{context}");

@@ -11,16 +11,16 @@ use kafkarium_observer::view::{LessonAction, LessonView};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 
-/// More hands than in any hall.
+/// The most votes for one choice.
 const VOTES_MAX: u32 = 99_999;
 
 /// A question: the step, and the number of pages.
-type QuestionKey = (usize, usize);
+type QuizQuestionId = (usize, usize);
 
 /// The choice whose hands are being counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct VoteEntry {
-    question: QuestionKey,
+struct VoteCountInput {
+    question: QuizQuestionId,
     choice: usize,
     /// Nothing was typed yet: the first digit replaces an earlier count.
     is_fresh: bool,
@@ -28,29 +28,29 @@ struct VoteEntry {
 
 /// The votes of a class for the answers of each question, and the count that the presenter is typing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Votes {
-    counts: BTreeMap<QuestionKey, Vec<u32>>,
-    counting: Option<VoteEntry>,
+pub struct QuizVotes {
+    counts: BTreeMap<QuizQuestionId, Vec<u32>>,
+    counting: Option<VoteCountInput>,
 }
 
-fn question_key(lesson: &LessonView) -> QuestionKey {
+fn question_id(lesson: &LessonView) -> QuizQuestionId {
     (lesson.scene, lesson.pages.len())
 }
 
-impl Votes {
+impl QuizVotes {
     /// The hands for each choice of the last question; `None` if they were not counted.
     pub fn counts(&self, lesson: &LessonView) -> Option<&[u32]> {
-        self.counts.get(&question_key(lesson)).map(Vec::as_slice)
+        self.counts.get(&question_id(lesson)).map(Vec::as_slice)
     }
 
     /// The choice that is being counted.
     pub(crate) fn counting(&self, lesson: &LessonView) -> Option<usize> {
-        self.counting.filter(|counting| counting.question == question_key(lesson)).map(|counting| counting.choice)
+        self.counting.filter(|counting| counting.question == question_id(lesson)).map(|counting| counting.choice)
     }
 
     /// A key at a question with this many choices; `None` if it is not for the count.
     pub(crate) fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
-        let question = question_key(lesson);
+        let question = question_id(lesson);
         let choice = self.counting(lesson);
         let to = match (choice, code) {
             (None, KeyCode::Char('#')) => {
@@ -67,18 +67,18 @@ impl Votes {
                 Some(usize::from(letter as u8 - b'a')).filter(|to| *to < choices).or(Some(choice))
             }
             (Some(_), KeyCode::Char(_) | KeyCode::Backspace) => {
-                self.edit(code);
+                self.edit_count(code);
                 return Some(Vec::new());
             }
             (Some(_), _) => return None,
         };
-        self.counting = to.map(|choice| VoteEntry { question, choice, is_fresh: true });
+        self.counting = to.map(|choice| VoteCountInput { question, choice, is_fresh: true });
         Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 
-    fn edit(&mut self, code: KeyCode) {
+    fn edit_count(&mut self, code: KeyCode) {
         let Some(counting) = &mut self.counting else { return };
-        let Some(count) = self.counts.get_mut(&counting.question).and_then(|hands| hands.get_mut(counting.choice))
+        let Some(count) = self.counts.get_mut(&counting.question).and_then(|votes| votes.get_mut(counting.choice))
         else {
             return;
         };
@@ -96,14 +96,14 @@ impl Votes {
     }
 
     /// The class's answer: the choice with the most hands. If two are equal, the presenter chooses.
-    fn choose_winner(&mut self, question: QuestionKey) -> Vec<Cmd> {
-        let hands = self.counts.get(&question).map_or(&[][..], Vec::as_slice);
-        let most = hands.iter().copied().max().unwrap_or(0);
+    fn choose_winner(&mut self, question: QuizQuestionId) -> Vec<Cmd> {
+        let votes = self.counts.get(&question).map_or(&[][..], Vec::as_slice);
+        let most = votes.iter().copied().max().unwrap_or(0);
         if most == 0 {
             self.counts.remove(&question);
             return Vec::new();
         }
-        let mut first = hands.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
+        let mut first = votes.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
         match (first.next(), first.next()) {
             (Some(choice), None) => vec![Cmd::Lesson(LessonAction::Choose(choice))],
             _ => Vec::new(),
@@ -112,8 +112,8 @@ impl Votes {
 
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
     pub fn draw(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
-        let Some(hands) = self.counts(lesson) else { return };
-        let (count, all) = (hands[choice], hands.iter().sum::<u32>());
+        let Some(votes) = self.counts(lesson) else { return };
+        let (count, all) = (votes[choice], votes.iter().sum::<u32>());
         let is_counted = self.counting(lesson) == Some(choice);
         let theme = pen.theme;
         let number = match (is_counted, count) {
@@ -124,7 +124,7 @@ impl Votes {
         };
         let room = u32::from(row.width.saturating_sub(width(&number)));
         let bar = u16::try_from(room * count / all.max(1)).unwrap_or(row.width);
-        pen.repeat(row.x, row.y, bar, "▆", theme.fg(role));
+        pen.repeat_glyph(row.x, row.y, bar, "▆", theme.fg(role));
         let role = if is_counted { ColorRole::Focus } else { role };
         pen.text(row.x + bar, row.y, row.width.saturating_sub(bar), &number, theme.bold(role));
     }

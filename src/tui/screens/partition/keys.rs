@@ -2,10 +2,10 @@
 
 use super::update;
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
     help_only, key, pause_hint_at,
 };
-use crate::layout::WidthClass;
+use crate::layout::WidthBreakpoint;
 use crate::model::Model;
 use crate::update::changes;
 
@@ -18,7 +18,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key("o", "go to an offset", update::prompt_offset).hint(4, "o", |_| "go to offset"),
     key("z", "zoom", update::cycle_zoom).hint(6, "z", |_| "zoom"),
     key("t", "replay the truncation", update::replay_truncation).hint(3, "t", replay_hint),
-    key("/", "search for a partition", update::search_partition).overriding(),
+    key("/", "search for a partition", update::search_partition).overrides_global(),
     key("Tab", "next table", |model| update::cycle_tables(model, 1)).hint(8, "Tab", tables_hint),
     key("⇧Tab", "", |model| update::cycle_tables(model, 2)),
     KILL.hint(7, "K", |_| "kill −9"),
@@ -26,7 +26,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     SUSPEND,
     POWER_LOSS,
     CUT,
-    key("↵ x", "all actions", changes::open_actions).needs(Requirement::Cluster).present_only(),
+    key("↵ x", "all actions", changes::open_actions).requires(HostCapability::Cluster).present_only(),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,
@@ -36,11 +36,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
 ];
 
 fn replay_hint(model: &Model) -> &'static str {
-    let has_frames = model.view.partition_detail.as_ref().is_some_and(|xray| xray.truncation.is_some());
+    let has_frames = model.view.partition_detail.as_ref().is_some_and(|detail| detail.truncation.is_some());
     if has_frames { "truncation frames" } else { "" }
 }
 
 /// If not all tables are visible.
 fn tables_hint(model: &Model) -> &'static str {
-    if model.frame().is_some_and(|frame| frame.width < WidthClass::Full) { "tables" } else { "" }
+    if model.layout().is_some_and(|frame| frame.width < WidthBreakpoint::Full) { "tables" } else { "" }
 }

@@ -1,6 +1,6 @@
 //! The positions of the parts of the Partition screen. Drawing and clicks share them.
 
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use kafkarium_observer::view::PartitionDetailView;
 use ratatui::layout::Rect;
@@ -13,7 +13,7 @@ const MIN_TABLE_ROWS: u16 = 5;
 
 /// A replica's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReplicaTrack {
+pub(super) struct ReplicaRowLayout {
     /// Its index in [`PartitionDetailView::replicas`].
     pub index: usize,
     /// Its first row.
@@ -25,14 +25,14 @@ pub(super) struct ReplicaTrack {
 /// The areas of the screen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PartitionLayout {
-    /// Row of the facts.
+    /// Row of the summary.
     pub title: u16,
     /// Row of the ruler's numbers.
     pub ruler: u16,
     /// Row of the ruler's marks.
     pub marks: Option<u16>,
     /// The visible replicas.
-    pub tracks: Vec<ReplicaTrack>,
+    pub tracks: Vec<ReplicaRowLayout>,
     /// Replicas that do not fit.
     pub hidden: usize,
     /// The axis, without its content.
@@ -48,54 +48,54 @@ pub(super) struct PartitionLayout {
 }
 
 /// The heights of the truncation's steps and of the tables, at least. Beside a lesson the logs get all rows.
-fn lower_heights(has_truncation: bool, frame: FrameLayout) -> (u16, u16) {
+fn bottom_panel_heights(has_truncation: bool, frame: ScreenLayout) -> (u16, u16) {
     let (strip, tables) = match frame.height {
         // Two rows of text below each sketch.
         _ if frame.is_lesson_view => (6, 0),
-        HeightClass::Short => (5, 4),
-        HeightClass::Middle => (6, 6),
-        HeightClass::Tall => (8, 6),
+        HeightBreakpoint::Short => (5, 4),
+        HeightBreakpoint::Middle => (6, 6),
+        HeightBreakpoint::Tall => (8, 6),
     };
     let has_tables = frame.body.height >= MIN_ROWS;
     (if has_truncation { strip } else { 0 }, if has_tables { tables } else { 0 })
 }
 
 /// The width of the replicas' names.
-pub(super) fn name_width(frame: FrameLayout) -> u16 {
+pub(super) fn name_width(frame: ScreenLayout) -> u16 {
     match frame.width {
-        WidthClass::Narrow if frame.body.width < 90 => 15,
-        WidthClass::Narrow | WidthClass::Medium => 17,
-        WidthClass::Full => 20,
-        WidthClass::Wide => 22,
+        WidthBreakpoint::Narrow if frame.body.width < 90 => 15,
+        WidthBreakpoint::Narrow | WidthBreakpoint::Medium => 17,
+        WidthBreakpoint::Full => 20,
+        WidthBreakpoint::Wide => 22,
     }
 }
 
 /// The layout for this many replicas. `selected` stays visible.
-pub(super) fn layout(frame: FrameLayout, replicas: usize, selected: usize, has_truncation: bool) -> PartitionLayout {
+pub(super) fn layout(frame: ScreenLayout, replicas: usize, selected: usize, has_truncation: bool) -> PartitionLayout {
     let body = frame.body;
-    let is_short = frame.height == HeightClass::Short;
+    let is_short = frame.height == HeightBreakpoint::Short;
     let at_right = match frame.width {
-        WidthClass::Narrow => 0,
-        WidthClass::Medium => 20,
-        WidthClass::Full => 23,
-        WidthClass::Wide => 26,
+        WidthBreakpoint::Narrow => 0,
+        WidthBreakpoint::Medium => 20,
+        WidthBreakpoint::Full => 23,
+        WidthBreakpoint::Wide => 26,
     };
     let title = body.y;
-    let ruler = if frame.height == HeightClass::Tall { body.y + 2 } else { body.y + 1 };
+    let ruler = if frame.height == HeightBreakpoint::Tall { body.y + 2 } else { body.y + 1 };
     let marks = (!is_short).then_some(ruler + 1);
     let top = marks.unwrap_or(ruler) + 1;
     let gap = u16::from(!is_short || frame.is_lesson_view);
     let has_truncation = has_truncation && body.height >= MIN_ROWS;
-    let (strip_height, least_tables) = lower_heights(has_truncation, frame);
+    let (strip_height, least_tables) = bottom_panel_heights(has_truncation, frame);
     // Below the replicas: the names of the lines, the steps and the tables, each after a gap.
     let below = 1 + strip_height + gap * u16::from(has_truncation) + least_tables + gap * u16::from(least_tables > 0);
     let available = body.bottom().saturating_sub(top + below).max(2);
     let count = u16::try_from(replicas.max(1)).unwrap_or(u16::MAX);
     let tallest = match frame.height {
         _ if frame.is_lesson_view => 5,
-        HeightClass::Short => 2,
-        HeightClass::Middle => 3,
-        HeightClass::Tall => 4,
+        HeightBreakpoint::Short => 2,
+        HeightBreakpoint::Middle => 3,
+        HeightBreakpoint::Tall => 4,
     };
     // Without gaps rather than with one row for each replica, which has no room for its state.
     let shapes = (2..=tallest).rev().map(|height| (height, gap)).chain((1..=tallest).rev().map(|height| (height, 0)));
@@ -103,9 +103,9 @@ pub(super) fn layout(frame: FrameLayout, replicas: usize, selected: usize, has_t
     let (height, between) = shapes.into_iter().find(fits).unwrap_or((1, 0));
     let in_view = usize::from(((available + between) / (height + between)).max(1)).min(replicas.max(1));
     let first = (selected + 1).saturating_sub(in_view).min(replicas.saturating_sub(in_view));
-    let tracks: Vec<ReplicaTrack> = (first..replicas.min(first + in_view))
+    let tracks: Vec<ReplicaRowLayout> = (first..replicas.min(first + in_view))
         .zip(0_u16..)
-        .map(|(index, row)| ReplicaTrack { index, y: top + row * (height + between), height })
+        .map(|(index, row)| ReplicaRowLayout { index, y: top + row * (height + between), height })
         .collect();
     let watermark_row = tracks.last().map_or(top, |track| track.y + track.height);
     let strip_y = watermark_row + 1 + gap;
@@ -131,24 +131,24 @@ pub(super) fn layout(frame: FrameLayout, replicas: usize, selected: usize, has_t
 }
 
 /// The present layout.
-pub(super) fn current_layout(model: &Model, xray: &PartitionDetailView, frame: FrameLayout) -> PartitionLayout {
-    let selected = selected_replica(model, xray).unwrap_or(0);
-    layout(frame, xray.replicas.len(), selected, xray.truncation.is_some())
+pub(super) fn current_layout(model: &Model, detail: &PartitionDetailView, frame: ScreenLayout) -> PartitionLayout {
+    let selected = selected_replica(model, detail).unwrap_or(0);
+    layout(frame, detail.replicas.len(), selected, detail.truncation.is_some())
 }
 
 /// The replica on the selected broker.
-pub(super) fn selected_replica(model: &Model, xray: &PartitionDetailView) -> Option<usize> {
+pub(super) fn selected_replica(model: &Model, detail: &PartitionDetailView) -> Option<usize> {
     let broker = model.cluster.broker?;
-    xray.replicas.iter().position(|replica| replica.broker == broker)
+    detail.replicas.iter().position(|replica| replica.broker == broker)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::TimelineShare;
+    use crate::layout::TimelineHeight;
 
-    fn frame(columns: u16, rows: u16) -> FrameLayout {
-        FrameLayout::new(Rect::new(0, 0, columns, rows), TimelineShare::Less).expect("large enough")
+    fn frame(columns: u16, rows: u16) -> ScreenLayout {
+        ScreenLayout::new(Rect::new(0, 0, columns, rows), TimelineHeight::Less).expect("large enough")
     }
 
     #[test]
@@ -173,8 +173,9 @@ mod tests {
 
     #[test]
     fn beside_a_lesson_the_replicas_get_all_rows() {
-        let layout =
-            |rows, has_truncation| super::layout(FrameLayout::within(Rect::new(65, 6, 95, rows)), 3, 0, has_truncation);
+        let layout = |rows, has_truncation| {
+            super::layout(ScreenLayout::for_lesson_pane(Rect::new(65, 6, 95, rows)), 3, 0, has_truncation)
+        };
         let (large, small, with_strip) = (layout(21, false), layout(16, false), layout(21, true));
         assert_eq!((large.tracks[0].height, large.tables.height), (5, 0));
         assert_eq!((small.tracks[0].height, small.tables.height), (3, 0));

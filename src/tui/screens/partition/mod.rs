@@ -15,18 +15,18 @@ pub use state::PartitionScreen;
 pub(crate) use update::{on_view, open, open_at, update_axis};
 
 use super::ScreenSpec;
-use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
+use crate::keymap::{ScreenKeymap, key};
+use crate::layout::TimelineHeight;
 use crate::model::Model;
 use kafkarium_observer::view::PartitionDetailRequest;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Partition screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Partition",
-    tab: key("2", "replicas of a partition", open).runs(&["xray"]),
-    keys: KeyTable(keys::KEYS),
+    tab: key("2", "replicas of a partition", open).with_commands(&["xray"]),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Less,
+    timeline_height: TimelineHeight::Less,
     request: |model, want| want.partition_detail = detail_request(model),
     on_view,
     on_cluster_change: |model| model.partition = PartitionScreen::default(),

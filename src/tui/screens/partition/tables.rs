@@ -3,62 +3,62 @@
 //! Invariant: a list that is cut names its length.
 
 use crate::glyphs;
-use crate::layout::{FrameLayout, WidthClass};
-use crate::numbers::{UNKNOWN, format_offset, plural};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::numbers::{UNKNOWN, format_offset, pluralize};
 use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaRole};
+use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaStatus};
 use ratatui::layout::Rect;
 
 /// The number of tables, for steps through them if not all fit.
 pub const PANES: u8 = 3;
 
 /// Draws as many of the three as fit, starting with `pane`.
-pub(super) fn draw(pen: &mut Pen<'_>, xray: &PartitionDetailView, pane: u8, area: Rect, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, detail: &PartitionDetailView, pane: u8, area: Rect, frame: ScreenLayout) {
     if area.height < 2 {
         return;
     }
     let tables: [fn(&mut Pen<'_>, &PartitionDetailView, Rect); 3] = [draw_epochs, draw_replica_sets, draw_producers];
     let widths: Vec<u16> = match frame.width {
-        WidthClass::Narrow => vec![area.width],
-        WidthClass::Medium => vec![area.width / 2 - 1, area.width - area.width / 2 - 1],
-        WidthClass::Full | WidthClass::Wide => {
+        WidthBreakpoint::Narrow => vec![area.width],
+        WidthBreakpoint::Medium => vec![area.width / 2 - 1, area.width - area.width / 2 - 1],
+        WidthBreakpoint::Full | WidthBreakpoint::Wide => {
             vec![area.width * 3 / 10, area.width / 4, area.width - area.width * 11 / 20 - 4]
         }
     };
     let first = if widths.len() == 3 { 0 } else { usize::from(pane % PANES) };
     let mut x = area.x;
     for (index, width) in widths.into_iter().enumerate() {
-        tables[(first + index) % 3](pen, xray, Rect { x, width, ..area });
+        tables[(first + index) % 3](pen, detail, Rect { x, width, ..area });
         x += width + 2;
     }
 }
 
-fn draw_heading(pen: &mut Pen<'_>, area: Rect, title: &str, facts: &str) -> Rect {
+fn draw_heading(pen: &mut Pen<'_>, area: Rect, title: &str, details: &str) -> Rect {
     let theme = pen.theme;
-    let facts = [styled(facts.to_owned(), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, title.to_owned(), &facts);
+    let details = [styled(details.to_owned(), theme.fg(ColorRole::Dim))];
+    pen.draw_heading(area, area.y, title.to_owned(), &details);
     Rect { y: area.y + 1, height: area.height - 1, ..area }
 }
 
 /// The start of each epoch on each replica. Differences from the leader are marked.
-fn draw_epochs(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
+fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let theme = pen.theme;
     let area = draw_heading(pen, area, "Leader epochs", "start offset per replica");
-    let Some(of_leader) = xray.leader_replica().or(xray.replicas.first()) else { return };
+    let Some(of_leader) = detail.leader_replica().or(detail.replicas.first()) else { return };
     let mut all: Vec<i32> =
-        xray.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
+        detail.replicas.iter().flat_map(|replica| replica.epochs.iter().map(|(epoch, _)| *epoch)).collect();
     all.sort();
     all.dedup();
     if all.is_empty() {
-        let reason = if xray.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
+        let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
         pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
-    let column = 12.min(area.width.saturating_sub(8) / u16::try_from(xray.replicas.len()).unwrap_or(1).max(1)).max(9);
+    let column = 12.min(area.width.saturating_sub(8) / u16::try_from(detail.replicas.len()).unwrap_or(1).max(1)).max(9);
     let fits = usize::from(area.width.saturating_sub(7) / column);
     pen.text(area.x, area.y, 6, "EPOCH", theme.fg(ColorRole::Faint));
-    for (replica, index) in xray.replicas.iter().take(fits).zip(0_u16..) {
+    for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
         let end = area.x + 7 + (index + 1) * column;
         pen.text_right(
             area.x,
@@ -72,10 +72,10 @@ fn draw_epochs(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
     let rows = usize::from(area.height.saturating_sub(1 + 2 * u16::from(has_note)));
     let shown = &all[all.len().saturating_sub(rows)..];
     for (epoch, y) in shown.iter().zip(area.y + 1..) {
-        pen.text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch(*epoch));
+        pen.text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch_style(*epoch));
         let leader_start = epoch_start(&of_leader.epochs, *epoch);
         let mut differs_at = None;
-        for (replica, index) in xray.replicas.iter().take(fits).zip(0_u16..) {
+        for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
             let end = (area.x + 7 + (index + 1) * column).saturating_sub(1);
             let own = epoch_start(&replica.epochs, *epoch);
             let diverges = replica.diverges_at.is_some_and(|at| leader_start.or(own).is_some_and(|start| start >= at));
@@ -93,7 +93,7 @@ fn draw_epochs(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
             pen.text_right(area.x + 6, end, y, &text, style);
         }
         if differs_at.is_some() {
-            let x = area.x + 7 + column * u16::try_from(fits.min(xray.replicas.len())).unwrap_or(1);
+            let x = area.x + 7 + column * u16::try_from(fits.min(detail.replicas.len())).unwrap_or(1);
             if x + 9 <= area.right() {
                 pen.text(x, y, 9, "◂ differs", theme.fg(ColorRole::Dead));
             }
@@ -111,11 +111,11 @@ fn epoch_start(epochs: &[(i32, i64)], epoch: i32) -> Option<i64> {
 }
 
 /// All replicas, those in sync, and the possible leaders.
-fn draw_replica_sets(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
+fn draw_replica_sets(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let theme = pen.theme;
     let area = draw_heading(pen, area, "Replica sets", "");
-    let all: Vec<BrokerId> = xray.replicas.iter().map(|replica| replica.broker).collect();
-    let rejoining = xray.replicas.iter().filter(|replica| !replica.in_isr);
+    let all: Vec<BrokerId> = detail.replicas.iter().map(|replica| replica.broker).collect();
+    let rejoining = detail.replicas.iter().filter(|replica| !replica.in_isr);
     let down: Vec<BrokerId> =
         rejoining.clone().filter(|replica| is_down(replica.role)).map(|replica| replica.broker).collect();
     let back: Vec<_> = rejoining.filter(|replica| !is_down(replica.role)).collect();
@@ -123,35 +123,35 @@ fn draw_replica_sets(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) 
     let needs = match back.iter().map(|replica| replica.behind).max() {
         None => "none".to_owned(),
         Some(0) => "controller decides".to_owned(),
-        Some(most) => format!("needs {}", plural(most, "record")),
+        Some(most) => format!("needs {}", pluralize(most, "record")),
     };
     let back: Vec<BrokerId> = back.iter().map(|replica| replica.broker).collect();
-    let accepts = xray.isr.len() >= xray.min_isr as usize && xray.leader.is_some();
-    let is_known = xray.min_isr > 0;
-    let verdict = match (accepts, xray.leader) {
+    let accepts = detail.isr.len() >= detail.min_isr as usize && detail.leader.is_some();
+    let is_known = detail.min_isr > 0;
+    let verdict = match (accepts, detail.leader) {
         (_, None) => format!("{} no leader: nothing is written", glyphs::DEAD),
         _ if !is_known => "needs DescribeConfigs on the topic".to_owned(),
         (true, _) => format!("{} writes accepted", glyphs::DONE),
         (false, _) => format!("{} acks=all is refused", glyphs::DEAD),
     };
-    let ids = |brokers: &[BrokerId]| if brokers.is_empty() { UNKNOWN.to_owned() } else { join_brokers(brokers) };
-    let elr_note = if xray.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
-    let mut near: Vec<BrokerId> = xray.follower_readers.iter().map(|reader| reader.broker).collect();
+    let ids = |brokers: &[BrokerId]| if brokers.is_empty() { UNKNOWN.to_owned() } else { format_broker_ids(brokers) };
+    let elr_note = if detail.elr.is_empty() { "none needed" } else { "complete, may lead (KIP-966)" };
+    let mut near: Vec<BrokerId> = detail.follower_readers.iter().map(|reader| reader.broker).collect();
     near.sort();
     near.dedup();
-    let mut names: Vec<&str> = xray.follower_readers.iter().map(|reader| &*reader.client).collect();
+    let mut names: Vec<&str> = detail.follower_readers.iter().map(|reader| &*reader.client).collect();
     names.dedup();
     let near_note = if near.is_empty() { String::new() } else { format!("read by {}", names.join(", ")) };
     let rows = [
         ("Replicas", ids(&all), preferred, ColorRole::Text, ColorRole::Dim),
-        ("ISR", ids(&xray.isr), String::new(), ColorRole::Sync, ColorRole::Dim),
+        ("ISR", ids(&detail.isr), String::new(), ColorRole::Sync, ColorRole::Dim),
         ("Nearest", ids(&near), near_note, ColorRole::Text, ColorRole::Client),
         ("Rejoining", ids(&back), needs, ColorRole::Lag, ColorRole::Dim),
         ("Down", ids(&down), String::new(), ColorRole::Dead, ColorRole::Dim),
-        ("ELR", ids(&xray.elr), elr_note.to_owned(), ColorRole::Text, ColorRole::Dim),
+        ("ELR", ids(&detail.elr), elr_note.to_owned(), ColorRole::Text, ColorRole::Dim),
         (
             "min ISR",
-            if is_known { xray.min_isr.to_string() } else { UNKNOWN.to_owned() },
+            if is_known { detail.min_isr.to_string() } else { UNKNOWN.to_owned() },
             verdict,
             ColorRole::Text,
             match accepts {
@@ -178,17 +178,17 @@ fn draw_replica_sets(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) 
     }
 }
 
-fn is_down(role: ReplicaRole) -> bool {
-    matches!(role, ReplicaRole::Dead | ReplicaRole::LastComplete | ReplicaRole::Suspended)
+fn is_down(role: ReplicaStatus) -> bool {
+    matches!(role, ReplicaStatus::Dead | ReplicaStatus::LastComplete | ReplicaStatus::Suspended)
 }
 
 /// The producers and their transactions.
-fn draw_producers(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
+fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let theme = pen.theme;
-    let count = xray.producer_count.filter(|count| *count > 0).map(|count| plural(count as u64, "producer"));
+    let count = detail.producer_count.filter(|count| *count > 0).map(|count| pluralize(count as u64, "producer"));
     let area = draw_heading(pen, area, "Producers", count.as_deref().unwrap_or_default());
-    if xray.producers.is_empty() {
-        let text = match xray.producer_count {
+    if detail.producers.is_empty() {
+        let text = match detail.producer_count {
             Some(_) => "none with an id: without idempotence a retry may write twice",
             None => "no leader has reported them",
         };
@@ -199,7 +199,7 @@ fn draw_producers(pen: &mut Pen<'_>, xray: &PartitionDetailView, area: Rect) {
     for (head, at) in heads {
         pen.text(area.x + at, area.y, area.width.saturating_sub(at), head, theme.fg(ColorRole::Faint));
     }
-    for (producer, y) in xray.producers.iter().zip(area.y + 1..area.bottom()) {
+    for (producer, y) in detail.producers.iter().zip(area.y + 1..area.bottom()) {
         let known = &producer.state.summary;
         pen.text(area.x, y, 9, &known.producer_id.to_string(), theme.bold(ColorRole::Text));
         pen.text(area.x + 9, y, 6, &known.producer_epoch.to_string(), theme.fg(ColorRole::Text));
@@ -223,7 +223,7 @@ fn transaction_status(producer: &ProducerDetailView, cells: u16) -> (String, Col
     }
 }
 
-pub(super) fn join_brokers(brokers: &[BrokerId]) -> String {
+pub(super) fn format_broker_ids(brokers: &[BrokerId]) -> String {
     let ids: Vec<String> = brokers.iter().map(ToString::to_string).collect();
     if ids.is_empty() { "none".to_owned() } else { ids.join(", ") }
 }

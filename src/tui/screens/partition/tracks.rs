@@ -4,18 +4,18 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::layout::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
+use super::layout::{PartitionLayout, ReplicaRowLayout, name_width, selected_replica};
 use crate::glyphs;
-use crate::layout::{FrameLayout, WidthClass};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_lag, format_offset, plural};
+use crate::numbers::{UNKNOWN, format_lag, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_observer::view::{
-    BrokerState, ClusterView, PartitionDetailView, ReplicaDetail, ReplicaRole, TruncationStage,
+    BrokerState, ClusterView, PartitionDetailView, ReplicaLogView, ReplicaStatus, TruncationStage,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -40,23 +40,23 @@ const LAST_REPORTED_LABEL: &str = "as last reported";
 const BORDER: &str = "▏";
 
 /// The visible leader epochs, in order.
-pub(super) fn epochs_in_view(xray: &PartitionDetailView, axis: &OffsetAxis) -> Vec<i32> {
+pub(super) fn epochs_in_view(detail: &PartitionDetailView, axis: &OffsetAxis) -> Vec<i32> {
     let mut epochs = BTreeSet::new();
-    for replica in &xray.replicas {
+    for replica in &detail.replicas {
         epochs.extend(epoch_spans(replica, axis).into_iter().map(|(epoch, ..)| epoch));
     }
     epochs.into_iter().collect()
 }
 
 /// The visible ranges of a replica, one for each epoch and without compacted offsets: epoch, first offset, and the offset after the last.
-fn epoch_spans(replica: &ReplicaDetail, axis: &OffsetAxis) -> Vec<(i32, i64, i64)> {
+fn epoch_spans(replica: &ReplicaLogView, axis: &OffsetAxis) -> Vec<(i32, i64, i64)> {
     let end = replica.log_end.unwrap_or(0).min(axis.end_offset());
     let first = replica.log_start.max(axis.from);
     let ends = replica.epochs.iter().skip(1).map(|(_, start)| *start).chain([i64::MAX]);
     let spans =
         replica.epochs.iter().zip(ends).map(|((epoch, start), until)| (*epoch, (*start).max(first), until.min(end)));
     let mut spans: Vec<(i32, i64, i64)> = spans.filter(|(_, from, to)| from < to).collect();
-    for (gap, after) in replica.compacted() {
+    for (gap, after) in replica.compacted_ranges() {
         let around = |(epoch, from, to): (i32, i64, i64)| [(epoch, from, to.min(gap)), (epoch, from.max(after), to)];
         let is_touched = |(_, from, to): &(i32, i64, i64)| *from < after && gap < *to;
         let cut = |span| if is_touched(&span) { around(span).to_vec() } else { vec![span] };
@@ -66,13 +66,13 @@ fn epoch_spans(replica: &ReplicaDetail, axis: &OffsetAxis) -> Vec<(i32, i64, i64
 }
 
 /// The offsets that compaction has removed.
-fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, axis: &OffsetAxis) {
+fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis) {
     let end = replica.log_end.unwrap_or(0);
-    for (from, to) in replica.compacted() {
-        let columns = axis.columns(from.max(axis.from), to.min(end));
+    for (from, to) in replica.compacted_ranges() {
+        let columns = axis.columns_of(from.max(axis.from), to.min(end));
         let cells = columns.end.saturating_sub(columns.start);
         for y in track.y..track.y + track.height {
-            pen.repeat(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
+            pen.repeat_glyph(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
         }
         if cells > width(COMPACTED) + 1 {
             pen.text(columns.start + 1, track.y + track.height / 2, cells, COMPACTED, pen.theme.fg(ColorRole::Dim));
@@ -84,29 +84,29 @@ pub(super) fn draw(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,
-    xray: &PartitionDetailView,
+    detail: &PartitionDetailView,
     axis: &OffsetAxis,
     layout: &PartitionLayout,
-    frame: FrameLayout,
+    frame: ScreenLayout,
 ) {
-    draw_ruler(pen, axis, layout, frame);
+    draw_offset_ruler(pen, axis, layout, frame);
     // Beside a lesson there is no selected replica.
-    let selected = selected_replica(model, xray).filter(|_| !frame.is_lesson_view);
+    let selected = selected_replica(model, detail).filter(|_| !frame.is_lesson_view);
     let frame_shown = model.partition.replay_step(model.now_ms);
     for track in &layout.tracks {
-        let replica = &xray.replicas[track.index];
-        draw_replica_name(pen, view, xray, replica, track, selected == Some(track.index), frame);
+        let replica = &detail.replicas[track.index];
+        draw_replica_name(pen, view, detail, replica, track, selected == Some(track.index), frame);
         let dead = if view.host.attached.is_some() { LAST_REPORTED_LABEL } else { NOT_READ_LABEL };
         draw_log(pen, replica, track, axis, dead);
         draw_compacted(pen, replica, track, axis);
-        draw_log_end(pen, xray, replica, track, layout);
+        draw_log_end(pen, detail, replica, track, layout);
         if frame.is_lesson_view && track.height > 2 {
-            draw_annotations(pen, xray, replica, track, axis);
+            draw_annotations(pen, detail, replica, track, axis);
         }
     }
-    draw_watermarks(pen, xray, axis, layout);
+    draw_watermarks(pen, detail, axis, layout);
     for track in &layout.tracks {
-        draw_divergent_tail(pen, xray, &xray.replicas[track.index], track, axis, frame_shown);
+        draw_divergent_tail(pen, detail, &detail.replicas[track.index], track, axis, frame_shown);
     }
     if layout.hidden > 0 {
         let text = format!("+{} more replicas  j k", layout.hidden);
@@ -114,16 +114,16 @@ pub(super) fn draw(
     }
 }
 
-fn draw_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, frame: FrameLayout) {
+fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, frame: ScreenLayout) {
     let theme = pen.theme;
     pen.text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
     let every = axis.tick_interval();
     if let Some(y) = layout.marks {
-        pen.repeat(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
+        pen.repeat_glyph(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
     }
     let mut at = axis.from.div_euclid(every) * every;
     while at < axis.end_offset() {
-        if let Some(column) = axis.column(at) {
+        if let Some(column) = axis.column_of(at) {
             if let Some(y) = layout.marks {
                 pen.text(column, y, 1, "┬", theme.fg(ColorRole::Line));
             }
@@ -140,23 +140,23 @@ fn draw_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, fr
 fn draw_replica_name(
     pen: &mut Pen<'_>,
     view: &ClusterView,
-    xray: &PartitionDetailView,
-    replica: &ReplicaDetail,
-    track: &ReplicaTrack,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowLayout,
     is_selected: bool,
-    frame: FrameLayout,
+    frame: ScreenLayout,
 ) {
     let theme = pen.theme;
     let mark = mark::for_replica(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
-    let has_cut = replica.role != ReplicaRole::InSync && truncated_range(xray, replica).is_some();
+    let has_cut = replica.role != ReplicaStatus::InSync && truncated_range(detail, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
-    let is_stale_leader = replica.role != ReplicaRole::Leader
+    let is_stale_leader = replica.role != ReplicaStatus::Leader
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
-        _ if is_stale_leader && is_before(xray, TruncationStage::FindingDivergence) => "cut off",
-        (ReplicaRole::Dead | ReplicaRole::LastComplete, _) => mark.label,
+        _ if is_stale_leader && is_before_stage(detail, TruncationStage::FindingDivergence) => "cut off",
+        (ReplicaStatus::Dead | ReplicaStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
         _ => mark.label,
@@ -169,7 +169,7 @@ fn draw_replica_name(
             pen.text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
     }
-    if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthClass::Full {
+    if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthBreakpoint::Full {
         let number = replica.broker.to_string();
         let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
         let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER_CELLS };
@@ -183,14 +183,14 @@ fn draw_replica_name(
     if track.height > 1 {
         pen.text(x + 3, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
     }
-    let is_preferred = xray.replicas.first().is_some_and(|first| first.broker == replica.broker);
+    let is_preferred = detail.replicas.first().is_some_and(|first| first.broker == replica.broker);
     let rack = card.and_then(|card| card.rack.as_ref()).map(|rack| format!("rack {rack}"));
     let readers: Vec<&str> =
-        xray.follower_readers.iter().filter(|one| one.broker == replica.broker).map(|one| &*one.client).collect();
+        detail.follower_readers.iter().filter(|one| one.broker == replica.broker).map(|one| &*one.client).collect();
     let read = match readers[..] {
         [] => None,
         [reader] => Some(format!("read by {reader}")),
-        _ => Some(format!("read by {}", plural(readers.len() as u64, "client"))),
+        _ => Some(format!("read by {}", pluralize(readers.len() as u64, "client"))),
     };
     let notes = is_preferred.then(|| "preferred".to_owned()).into_iter().chain(rack).chain(read);
     for (note, y) in notes.zip(track.y + 2..track.y + track.height) {
@@ -198,38 +198,44 @@ fn draw_replica_name(
     }
 }
 
-fn is_before(xray: &PartitionDetailView, stage: TruncationStage) -> bool {
-    xray.truncation.as_ref().is_some_and(|truncation| truncation.stage < stage)
+fn is_before_stage(detail: &PartitionDetailView, stage: TruncationStage) -> bool {
+    detail.truncation.as_ref().is_some_and(|truncation| truncation.stage < stage)
 }
 
 /// The range that a replica has just truncated.
-fn truncated_range(xray: &PartitionDetailView, replica: &ReplicaDetail) -> Option<(i64, i64)> {
-    let truncation = xray.truncation.as_ref()?;
+fn truncated_range(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<(i64, i64)> {
+    let truncation = detail.truncation.as_ref()?;
     let is_it = truncation.broker == replica.broker && truncation.stage == TruncationStage::Truncated;
     is_it.then_some((truncation.to, truncation.from))
 }
 
 /// The visible log: a colour for each leader epoch, a line and three digits for each batch. `dead`: the text for a dead broker.
-fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, axis: &OffsetAxis, dead: &str) {
+fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayout, axis: &OffsetAxis, dead: &str) {
     let theme = pen.theme;
     let rows = track.y..track.y + track.height;
     let known = epoch_spans(replica, axis);
     let end = replica.log_end.unwrap_or(0);
     let unknown_end = if replica.epochs.is_empty() { end } else { replica.epochs[0].1.min(end) };
-    for column in axis.columns(replica.log_start, unknown_end) {
+    for column in axis.columns_of(replica.log_start, unknown_end) {
         for y in rows.clone() {
-            pen.text(column, y, 1, " ", theme.chip(ColorRole::Faint));
+            pen.text(column, y, 1, " ", theme.badge(ColorRole::Faint));
         }
     }
-    if replica.epochs.is_empty() && matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete) {
-        let columns = axis.columns(replica.log_start, end);
+    if replica.epochs.is_empty() && matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete) {
+        let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        pen.text(columns.start + 1, track.y + track.height / 2, available, dead, theme.chip(ColorRole::Faint));
+        pen.text(columns.start + 1, track.y + track.height / 2, available, dead, theme.badge(ColorRole::Faint));
     }
     for (epoch, from, to) in &known {
-        let columns = axis.columns(*from, *to);
+        let columns = axis.columns_of(*from, *to);
         for y in rows.clone() {
-            pen.repeat(columns.start, y, columns.end.saturating_sub(columns.start), " ", theme.epoch(*epoch));
+            pen.repeat_glyph(
+                columns.start,
+                y,
+                columns.end.saturating_sub(columns.start),
+                " ",
+                theme.epoch_style(*epoch),
+            );
         }
     }
     let heads = replica.batches.as_deref().unwrap_or_default();
@@ -237,16 +243,16 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, ax
     // several cells, the borders need more room.
     let mut was_wide = true;
     for head in heads.iter().filter(|head| head.base_offset < end) {
-        let Some(column) = axis.column(head.base_offset) else { continue };
-        let cells = axis.columns(head.base_offset, (head.last_offset + 1).min(end)).len();
+        let Some(column) = axis.column_of(head.base_offset) else { continue };
+        let cells = axis.columns_of(head.base_offset, (head.last_offset + 1).min(end)).len();
         let is_wide = match axis.cells_per_offset {
-            ..=1 => cells >= 2 && axis.column(head.last_offset) != Some(column),
+            ..=1 => cells >= 2 && axis.column_of(head.last_offset) != Some(column),
             _ => cells >= 4,
         };
         if !std::mem::replace(&mut was_wide, is_wide) && !is_wide {
             continue;
         }
-        let style = theme.epoch(head.leader_epoch);
+        let style = theme.epoch_style(head.leader_epoch);
         for y in rows.clone() {
             pen.text(column, y, 1, BORDER, style);
         }
@@ -264,60 +270,60 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaDetail, track: &ReplicaTrack, ax
     }
     if track.height > 1 {
         for (epoch, from, to) in &known {
-            let columns = axis.columns(*from, *to);
+            let columns = axis.columns_of(*from, *to);
             let available = columns.end.saturating_sub(columns.start + 1);
             let long = format!("epoch {epoch}");
             let text = if available > width(&long) { long } else { format!("e{epoch}") };
             if available >= width(&text) {
-                let style = theme.epoch(*epoch).add_modifier(Modifier::BOLD);
+                let style = theme.epoch_style(*epoch).add_modifier(Modifier::BOLD);
                 pen.text(columns.start + 1, track.y + 1, available, &text, style);
             }
         }
     }
 }
 
-/// Describes the records of a replica with a text on its log, for the reader of a lesson who sees the picture for the first time.
+/// Describes the records of a replica with a text on its log, for the reader of a lesson who sees the diagram for the first time.
 fn draw_annotations(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
-    replica: &ReplicaDetail,
-    track: &ReplicaTrack,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowLayout,
     axis: &OffsetAxis,
 ) {
     let theme = pen.theme;
-    let (Some(_), Some(end), None) = (xray.leader, replica.log_end, replica.diverges_at) else { return };
-    if truncated_range(xray, replica).is_some() {
+    let (Some(_), Some(end), None) = (detail.leader, replica.log_end, replica.diverges_at) else { return };
+    if truncated_range(detail, replica).is_some() {
         // `tail` describes the truncated records.
         return;
     }
     let y = track.y + track.height - 1 - track.height / 5;
-    let is_leader = xray.leader == Some(replica.broker);
+    let is_leader = detail.leader == Some(replica.broker);
     let texts = match is_leader {
         true => vec![format!("written by broker {}", replica.broker), format!("written by {}", replica.broker)],
         false => vec!["same records".to_owned()],
     };
-    let high_watermark = xray.high_watermark.and_then(|high| axis.column(high));
+    let high_watermark = detail.high_watermark.and_then(|high| axis.column_of(high));
     // The text ends at the line of the high watermark.
     let up_to_line = |columns: Range<u16>| match high_watermark {
         Some(high) if high > columns.start && high < columns.end => columns.start..high,
         _ => columns,
     };
     let known = epoch_spans(replica, axis).into_iter().rev();
-    let known = known.map(|(epoch, from, to)| (epoch, up_to_line(axis.columns(from, to))));
-    let known: Vec<_> = known.filter(|(epoch, _)| !is_leader || *epoch == xray.leader_epoch).collect();
+    let known = known.map(|(epoch, from, to)| (epoch, up_to_line(axis.columns_of(from, to))));
+    let known: Vec<_> = known.filter(|(epoch, _)| !is_leader || *epoch == detail.leader_epoch).collect();
     let fitting = texts.iter().find_map(|text| {
         let (epoch, columns) = known.iter().find(|(_, columns)| columns.len() > usize::from(width(text)))?;
         Some((text, *epoch, columns.start + 1))
     });
     if let Some((text, epoch, x)) = fitting {
-        pen.text(x, y, width(text), text, theme.epoch(epoch));
+        pen.text(x, y, width(text), text, theme.epoch_style(epoch));
     }
-    if xray.end() == Some(0) && is_leader {
+    if detail.log_end() == Some(0) && is_leader {
         pen.text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
         return;
     }
-    let is_behind = xray.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
-    let Some(column) = axis.column(end).filter(|_| is_behind) else { return };
+    let is_behind = detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
+    let Some(column) = axis.column_of(end).filter(|_| is_behind) else { return };
     let cells = width(NOTHING_HERE_LABEL);
     let x = match high_watermark {
         Some(high) if (column + 1..column + 2 + cells).contains(&high) => high + 2,
@@ -329,9 +335,9 @@ fn draw_annotations(
 }
 
 /// The first offset of the records that only a dead broker has.
-fn unreplicated_from(xray: &PartitionDetailView, replica: &ReplicaDetail) -> Option<i64> {
-    let is_dead = matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete);
-    let others = xray.replicas.iter().filter(|other| other.broker != replica.broker);
+fn first_unreplicated_offset(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<i64> {
+    let is_dead = matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete);
+    let others = detail.replicas.iter().filter(|other| other.broker != replica.broker);
     let ends: Option<Vec<i64>> = others.map(|other| other.log_end).collect();
     ends?.into_iter().max().filter(|from| is_dead && replica.log_end > Some(*from))
 }
@@ -339,17 +345,18 @@ fn unreplicated_from(xray: &PartitionDetailView, replica: &ReplicaDetail) -> Opt
 /// Records that will be truncated, were just truncated, or are out of reach: hatched, with their number.
 fn draw_divergent_tail(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
-    replica: &ReplicaDetail,
-    track: &ReplicaTrack,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowLayout,
     axis: &OffsetAxis,
     shown: Option<u8>,
 ) {
     let theme = pen.theme;
     let now = replica.diverges_at.and_then(|at| Some((at, replica.log_end?, "to cut")));
-    let done = truncated_range(xray, replica).map(|(to, from)| (to, from, "cut"));
-    let alone = unreplicated_from(xray, replica).and_then(|from| Some((from, replica.log_end?, ONLY_HERE_LABEL)));
-    let replayed = xray.truncation.as_ref().filter(|cut| shown.is_some() && cut.broker == replica.broker);
+    let done = truncated_range(detail, replica).map(|(to, from)| (to, from, "cut"));
+    let alone =
+        first_unreplicated_offset(detail, replica).and_then(|from| Some((from, replica.log_end?, ONLY_HERE_LABEL)));
+    let replayed = detail.truncation.as_ref().filter(|cut| shown.is_some() && cut.broker == replica.broker);
     let replayed = replayed.and_then(|cut| match shown? {
         1 => Some((cut.to, cut.from, "extra")),
         2 => Some((cut.to, cut.from, "asked for")),
@@ -357,8 +364,8 @@ fn draw_divergent_tail(
         _ => None,
     });
     let Some((from, to, word)) = (if shown.is_some() { replayed } else { now.or(done).or(alone) }) else { return };
-    let mut columns = axis.columns(from, to);
-    if word == ONLY_HERE_LABEL && xray.high_watermark.and_then(|high| axis.column(high)) == Some(columns.start) {
+    let mut columns = axis.columns_of(from, to);
+    if word == ONLY_HERE_LABEL && detail.high_watermark.and_then(|high| axis.column_of(high)) == Some(columns.start) {
         // The line of the high watermark passes all replicas.
         columns.start += 1;
     }
@@ -374,8 +381,8 @@ fn draw_divergent_tail(
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::Background::Canvas);
-        pen.repeat(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
+        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::BackgroundRole::Canvas);
+        pen.repeat_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
             pen.text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
         }
@@ -387,20 +394,20 @@ fn draw_divergent_tail(
     let beside = columns.end + u16::from(!has_regrown);
     let x = if cells >= width(&chip) + 2 { columns.start + 2 } else { beside };
     if x + width(&chip) <= axis.end_column() {
-        pen.text(x, y, width(&chip), &chip, theme.chip(ColorRole::Dead));
+        pen.text(x, y, width(&chip), &chip, theme.badge(ColorRole::Dead));
     } else {
-        pen.text_right(axis.x, columns.start, y, &chip, theme.chip(ColorRole::Dead));
+        pen.text_right(axis.x, columns.start, y, &chip, theme.badge(ColorRole::Dead));
     }
 }
 
 /// The high watermark and, with an open transaction, the last stable offset, through all rows, with their names below.
-fn draw_watermarks(pen: &mut Pen<'_>, xray: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionLayout) {
+fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionLayout) {
     let theme = pen.theme;
     let top = layout.marks.unwrap_or(layout.ruler + 1);
-    let high_watermark = xray.high_watermark;
-    let stable = xray.last_stable_offset.filter(|stable| high_watermark.is_some_and(|high| *stable < high));
+    let high_watermark = detail.high_watermark;
+    let stable = detail.last_stable_offset.filter(|stable| high_watermark.is_some_and(|high| *stable < high));
     let drawn = |pen: &mut Pen<'_>, at: Option<i64>, glyph: &str| {
-        let column = at.and_then(|at| axis.column(at))?;
+        let column = at.and_then(|at| axis.column_of(at))?;
         for y in top..layout.watermark_row {
             let style = theme.bold(ColorRole::Text);
             pen.text(column, y, 1, glyph, style);
@@ -425,7 +432,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, xray: &PartitionDetailView, axis: &OffsetA
         }
     }
     let (Some(stable), Some(column)) = (stable, stable_at) else { return };
-    let owner = xray.producers.iter().find(|producer| producer.state.summary.open_transaction_offset().is_some());
+    let owner = detail.producers.iter().find(|producer| producer.state.summary.open_transaction_offset().is_some());
     let owner = owner.map(|producer| match &producer.transactional_id {
         Some(id) => id.to_string(),
         None => producer.state.summary.producer_id.to_string(),
@@ -445,7 +452,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, xray: &PartitionDetailView, axis: &OffsetA
         let cells = styled_width(&pieces);
         if column + 1 >= axis.x + cells && column < end {
             pen.styled_text(column + 1 - cells, y, cells, &pieces);
-            pen.repeat(column + 1, y, end.saturating_sub(column + 1), "─", line);
+            pen.repeat_glyph(column + 1, y, end.saturating_sub(column + 1), "─", line);
             return;
         }
     }
@@ -454,9 +461,9 @@ fn draw_watermarks(pen: &mut Pen<'_>, xray: &PartitionDetailView, axis: &OffsetA
 /// The log end offset, and its meaning.
 fn draw_log_end(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
-    replica: &ReplicaDetail,
-    track: &ReplicaTrack,
+    detail: &PartitionDetailView,
+    replica: &ReplicaLogView,
+    track: &ReplicaRowLayout,
     layout: &PartitionLayout,
 ) {
     let theme = pen.theme;
@@ -478,18 +485,18 @@ fn draw_log_end(
         return;
     }
     let (role, text) = match replica.role {
-        ReplicaRole::Leader if xray.isr.len() < xray.min_isr as usize => {
+        ReplicaStatus::Leader if detail.isr.len() < detail.min_isr as usize => {
             (ColorRole::Dead, "refuses acks=all".to_owned())
         }
-        ReplicaRole::Leader if xray.min_isr == 0 => (ColorRole::Lead, "leader".to_owned()),
-        ReplicaRole::Leader => (ColorRole::Lead, "accepts writes".to_owned()),
+        ReplicaStatus::Leader if detail.min_isr == 0 => (ColorRole::Lead, "leader".to_owned()),
+        ReplicaStatus::Leader => (ColorRole::Lead, "accepts writes".to_owned()),
         _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
-        ReplicaRole::Dead | ReplicaRole::LastComplete => {
+        ReplicaStatus::Dead | ReplicaStatus::LastComplete => {
             (ColorRole::Dim, format!("lag {}, down", format_lag(replica.behind)))
         }
         _ if replica.diverges_at.is_some() => (ColorRole::Lag, format!("lag {} after cut", format_lag(replica.behind))),
-        ReplicaRole::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
-        ReplicaRole::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
+        ReplicaStatus::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
+        ReplicaStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
     pen.text(x, track.y + 1, cells, &text, theme.fg(role));

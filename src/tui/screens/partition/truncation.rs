@@ -4,11 +4,11 @@
 //! the numbers in the text are those of the partition.
 
 use crate::glyphs;
-use crate::layout::{FrameLayout, WidthClass};
-use crate::numbers::{format_offset, plural};
+use crate::layout::{ScreenLayout, WidthBreakpoint};
+use crate::numbers::{format_offset, pluralize};
 use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{PartitionDetailView, Truncation, TruncationStage};
+use kafkarium_observer::view::{PartitionDetailView, TruncationStage, TruncationView};
 use ratatui::layout::Rect;
 
 /// The number of a step.
@@ -24,26 +24,29 @@ fn step_number(stage: TruncationStage) -> u8 {
 /// Draws the steps. `replayed` is highlighted instead of the present one.
 pub(super) fn draw(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
-    truncation: &Truncation,
+    detail: &PartitionDetailView,
+    truncation: &TruncationView,
     replayed: Option<u8>,
     area: Rect,
-    frame: FrameLayout,
+    frame: ScreenLayout,
 ) {
     let lit = replayed.unwrap_or(step_number(truncation.stage));
     // A narrow terminal shows the present step and the one before it.
-    let shown: Vec<u8> =
-        if frame.width == WidthClass::Narrow { vec![lit.clamp(2, 4) - 1, lit.clamp(2, 4)] } else { vec![1, 2, 3, 4] };
+    let shown: Vec<u8> = if frame.width == WidthBreakpoint::Narrow {
+        vec![lit.clamp(2, 4) - 1, lit.clamp(2, 4)]
+    } else {
+        vec![1, 2, 3, 4]
+    };
     let count = u16::try_from(shown.len()).unwrap_or(1);
     let each = area.width.saturating_sub(2) / count;
     for (frame, index) in shown.into_iter().zip(0_u16..) {
         let outside = Rect { x: area.x + 1 + index * each, width: each.saturating_sub(1), ..area };
-        draw_step(pen, xray, truncation, frame, frame == lit, outside);
+        draw_step(pen, detail, truncation, frame, frame == lit, outside);
     }
 }
 
-fn step_title(frame: u8, truncation: &Truncation) -> String {
-    match frame {
+fn step_title(step: u8, truncation: &TruncationView) -> String {
+    match step {
         1 => format!(" 1 Has {} extra ", format_offset(truncation.from - truncation.to)),
         2 => " 2 Asks where ".to_owned(),
         3 => " 3 Cuts its log ".to_owned(),
@@ -51,14 +54,14 @@ fn step_title(frame: u8, truncation: &Truncation) -> String {
     }
 }
 
-fn step_text(frame: u8, truncation: &Truncation) -> String {
+fn step_text(step: u8, truncation: &TruncationView) -> String {
     let leader = truncation.leader.map_or_else(|| "the next leader".to_owned(), |leader| format!("broker {leader}"));
     let old = truncation.epoch.map_or_else(|| "an older epoch".to_owned(), |epoch| format!("epoch {epoch}"));
-    match frame {
+    match step {
         1 => format!(
             "Broker {} wrote {} in {old}. No replica copied them.",
             truncation.broker,
-            plural(truncation.records(), "record")
+            pluralize(truncation.record_count(), "record")
         ),
         2 => {
             let (at, to) = (format_offset(truncation.from), format_offset(truncation.to));
@@ -72,48 +75,48 @@ fn step_text(frame: u8, truncation: &Truncation) -> String {
 
 fn draw_step(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
-    truncation: &Truncation,
-    frame: u8,
-    is_lit: bool,
+    detail: &PartitionDetailView,
+    truncation: &TruncationView,
+    step: u8,
+    is_current: bool,
     area: Rect,
 ) {
     let theme = pen.theme;
-    let (border, head) = if is_lit {
-        (theme.fg(ColorRole::Lag), theme.chip(ColorRole::Lag))
+    let (border, head) = if is_current {
+        (theme.fg(ColorRole::Lag), theme.badge(ColorRole::Lag))
     } else {
         (theme.fg(ColorRole::Line), theme.fg(ColorRole::Dim))
     };
-    let inside = pen.draw_border(area, border, false, &[styled(step_title(frame, truncation), head)], &[]);
+    let inside = pen.draw_border(area, border, false, &[styled(step_title(step, truncation), head)], &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     let is_spacious = inside.height >= 6;
     let y = inside.y + u16::from(is_spacious);
     let bar = Rect { x: inside.x + 4, y, width: inside.width.saturating_sub(4), height: 1 };
     let (shared, extra) = (bar.width * 5 / 9, bar.width * 2 / 7);
-    let old = theme.epoch(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
-    let new = theme.epoch(truncation.leader_epoch);
-    let leader = truncation.leader.or(xray.leader).map_or("–".to_owned(), |leader| leader.to_string());
+    let old = theme.epoch_style(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
+    let new = theme.epoch_style(truncation.leader_epoch);
+    let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
     pen.text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
-    pen.repeat(bar.x, y, shared, " ", old);
-    pen.repeat(bar.x + shared, y, bar.width - shared, " ", new);
+    pen.repeat_glyph(bar.x, y, shared, " ", old);
+    pen.repeat_glyph(bar.x + shared, y, bar.width - shared, " ", new);
     let y = y + 1;
-    let (glyph, role) = if frame == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
+    let (glyph, role) = if step == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
     pen.text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
-    pen.repeat(bar.x, y, shared, " ", old);
+    pen.repeat_glyph(bar.x, y, shared, " ", old);
     let x = bar.x + shared;
-    match frame {
-        1 => _ = pen.repeat(x, y, extra, " ", old),
+    match step {
+        1 => _ = pen.repeat_glyph(x, y, extra, " ", old),
         2 => {
             pen.text(x, y, 1, glyphs::ATTENTION, old);
-            pen.repeat(x + 1, y, extra.saturating_sub(1), "?", old);
+            pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), "?", old);
         }
         3 => {
             pen.text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
-            pen.repeat(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
+            pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
         }
-        _ => _ = pen.repeat(x, y, bar.width - shared, " ", new),
+        _ => _ = pen.repeat_glyph(x, y, bar.width - shared, " ", new),
     }
     let from = y + 1 + u16::from(is_spacious);
-    let style = theme.fg(if is_lit { ColorRole::Text } else { ColorRole::Dim });
-    pen.paragraph(inside, from, &step_text(frame, truncation), style);
+    let style = theme.fg(if is_current { ColorRole::Text } else { ColorRole::Dim });
+    pen.paragraph(inside, from, &step_text(step, truncation), style);
 }

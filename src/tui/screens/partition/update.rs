@@ -4,13 +4,13 @@
 //! are computed from the newest view, once for each.
 
 use super::layout::{current_layout, selected_replica};
-use super::view::{self, Hit};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use super::view::{self, PartitionClickTarget};
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen, Wheel};
-use crate::update::{changes, dismiss, open_palette};
+use crate::screens::{MouseClick, MouseWheel, Screen};
+use crate::update::{changes, dismiss_notices, open_palette};
 use crate::widgets::offset_axis;
 use kafkarium_observer::view::PartitionName;
 use std::sync::Arc;
@@ -19,20 +19,20 @@ use std::sync::Arc;
 const SINGLE_CELLS: u16 = 4;
 
 /// A key of movement: to the next partition, another replica, or along the offsets.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     match to {
-        ListMove::Left | ListMove::Right => select_adjacent(model, to == ListMove::Right),
-        ListMove::Up | ListMove::Down => return select_replica(model, to),
-        ListMove::PageUp | ListMove::PageDown => scroll(model, to == ListMove::PageDown, 2),
-        ListMove::First => {
+        SelectionMove::Left | SelectionMove::Right => select_adjacent_partition(model, to == SelectionMove::Right),
+        SelectionMove::Up | SelectionMove::Down => return select_replica(model, to),
+        SelectionMove::PageUp | SelectionMove::PageDown => scroll(model, to == SelectionMove::PageDown, 2),
+        SelectionMove::First => {
             let starts = model
                 .view
                 .partition_detail
                 .as_ref()
-                .map(|xray| xray.replicas.iter().map(|replica| replica.log_start).min());
+                .map(|detail| detail.replicas.iter().map(|replica| replica.log_start).min());
             go_to_offset(model, starts.flatten().unwrap_or(0));
         }
-        ListMove::Last => follow_end(model),
+        SelectionMove::Last => follow_log_end(model),
     }
     Vec::new()
 }
@@ -48,7 +48,7 @@ pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
 /// Opens the filter of the list, to find another partition.
 pub(super) fn search_partition(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Cluster;
-    model.cluster.list.open_filter();
+    model.cluster.list.start_filter_input();
     Vec::new()
 }
 
@@ -60,7 +60,7 @@ pub(super) fn cycle_tables(model: &mut Model, by: u8) -> Vec<Cmd> {
 
 /// One step up: ends a replayed truncation, then opens the partitions.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if !dismiss(model) && model.partition.replay_since_ms.take().is_none() {
+    if !dismiss_notices(model) && model.partition.replay_since_ms.take().is_none() {
         model.screen = Screen::Cluster;
         model.cluster.list.is_index_pending = true;
         model.keep_selection_in_view();
@@ -73,13 +73,13 @@ pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
     if let Some(name) = &mut model.cluster.list.selected {
         name.partition = name.partition.max(0);
         // When the user goes back, the list has a row for it.
-        model.cluster.opened.extend(name.is_internal().then(|| Arc::clone(&name.topic)));
+        model.cluster.expanded_topics.extend(name.is_internal().then(|| Arc::clone(&name.topic)));
     }
     model.screen = Screen::Partition;
     model.cluster.leave_timeline();
     model.cluster.list.filter_input = None;
     model.pending_confirm = None;
-    follow_end(model);
+    follow_log_end(model);
     Vec::new()
 }
 
@@ -99,31 +99,31 @@ fn select_partition(model: &mut Model, name: PartitionName) {
     model.cluster.leave_timeline();
     model.cluster.list.jump_to(name);
     model.partition.replay_since_ms = None;
-    follow_end(model);
+    follow_log_end(model);
 }
 
-fn select_adjacent(model: &mut Model, is_next: bool) {
+fn select_adjacent_partition(model: &mut Model, is_next: bool) {
     let beside = model
         .view
         .partition_detail
         .as_ref()
-        .and_then(|xray| if is_next { xray.next.clone() } else { xray.previous.clone() });
+        .and_then(|detail| if is_next { detail.next.clone() } else { detail.previous.clone() });
     if let Some(name) = beside {
         select_partition(model, name);
     }
 }
 
-fn select_replica(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+fn select_replica(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let snapshot = Arc::clone(&model.view);
-    let Some(xray) = snapshot.partition_detail.as_deref().filter(|xray| !xray.replicas.is_empty()) else {
+    let Some(detail) = snapshot.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
         return Vec::new();
     };
-    let next = selected_replica(model, xray).map_or(0, |now| to.apply(now, xray.replicas.len(), 1));
-    model.cluster.broker = Some(xray.replicas[next].broker);
+    let next = selected_replica(model, detail).map_or(0, |now| to.apply(now, detail.replicas.len(), 1));
+    model.cluster.broker = Some(detail.replicas[next].broker);
     changes::preview_selected(model)
 }
 
-fn follow_end(model: &mut Model) {
+fn follow_log_end(model: &mut Model) {
     model.partition.pinned = None;
     update_axis(model);
 }
@@ -142,7 +142,7 @@ fn scroll(model: &mut Model, is_forward: bool, part: u64) {
     let to = if is_forward { from.saturating_add(by) } else { from.saturating_sub(by).max(0) };
     let end = model.view.partition_detail.as_deref().map_or(0, offset_axis::max_log_end);
     let axis_end = to.saturating_add(i64::try_from(length).unwrap_or(i64::MAX / 4));
-    if is_forward && axis_end > end { follow_end(model) } else { go_to_offset(model, to) }
+    if is_forward && axis_end > end { follow_log_end(model) } else { go_to_offset(model, to) }
 }
 
 /// Zooms: single records first, then more and more offsets per cell, then the automatic scale.
@@ -174,7 +174,7 @@ fn zoom_by(model: &mut Model, is_closer: bool) {
 
 /// Replays the last truncation, from its first step.
 pub(super) fn replay_truncation(model: &mut Model) -> Vec<Cmd> {
-    let has_one = model.view.partition_detail.as_ref().is_some_and(|xray| xray.truncation.is_some());
+    let has_one = model.view.partition_detail.as_ref().is_some_and(|detail| detail.truncation.is_some());
     model.partition.replay_since_ms = has_one.then_some(model.now_ms);
     Vec::new()
 }
@@ -190,33 +190,33 @@ pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
 /// Computes the start of the axis and the offsets per cell.
 pub(crate) fn update_axis(model: &mut Model) {
     let snapshot = Arc::clone(&model.view);
-    let (Some(xray), Some(frame)) = (snapshot.partition_detail.as_deref(), model.displayed_frame()) else { return };
-    if model.cluster.list.selected.as_ref() != Some(&xray.name) {
+    let (Some(detail), Some(frame)) = (snapshot.partition_detail.as_deref(), model.displayed_layout()) else { return };
+    if model.cluster.list.selected.as_ref() != Some(&detail.name) {
         return;
     }
-    let cells = current_layout(model, xray, frame).cells;
+    let cells = current_layout(model, detail, frame).cells;
     model.partition.cells = cells;
     model.partition.per_cell = match model.partition.zoom {
         Some(zoom) => zoom,
         // A lesson writes only a few records in each step, so the log needs no room to grow.
-        None if frame.is_lesson_view && offset_axis::is_short_log(xray, cells) => 1,
-        None => offset_axis::auto_scale(xray, cells, model.partition.per_cell),
+        None if frame.is_lesson_view && offset_axis::is_short_log(detail, cells) => 1,
+        None => offset_axis::auto_scale(detail, cells, model.partition.per_cell),
     };
     let is_automatic = model.partition.zoom.is_none() && model.partition.pinned.is_none();
     model.partition.cells_per_offset = match model.partition.shows_single_records {
         true => SINGLE_CELLS,
-        false if is_automatic => offset_axis::auto_cells_per_offset(xray, cells, model.partition.per_cell),
+        false if is_automatic => offset_axis::auto_cells_per_offset(detail, cells, model.partition.per_cell),
         false => 1,
     };
     let in_view = if model.partition.shows_single_records { cells / SINGLE_CELLS } else { cells };
     model.partition.from = match model.partition.pinned {
         Some(from) => from,
-        None => offset_axis::follow_start(xray, in_view, model.partition.per_cell),
+        None => offset_axis::start_when_following(detail, in_view, model.partition.per_cell),
     };
 }
 
 /// The wheel scrolls the offsets; with Ctrl it changes the scale.
-pub(super) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
+pub(super) fn on_wheel(model: &mut Model, _: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
     if wheel.with_control {
         zoom_by(model, wheel.is_up)
     } else {
@@ -226,22 +226,22 @@ pub(super) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<C
 }
 
 /// Handles a click.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let snapshot = Arc::clone(&model.view);
-    let xray = snapshot.partition_detail.as_deref()?;
-    match view::hit_test(model, xray, frame, click.at) {
-        Hit::Replica(broker) => {
+    let detail = snapshot.partition_detail.as_deref()?;
+    match view::hit_test(model, detail, frame, click.at) {
+        PartitionClickTarget::Replica(broker) => {
             model.cluster.broker = Some(broker);
             return Some(match click.is_double {
                 true => changes::open_actions(model),
                 false => changes::preview_selected(model),
             });
         }
-        Hit::Previous => select_adjacent(model, false),
-        Hit::Next => select_adjacent(model, true),
-        Hit::Truncation => return Some(replay_truncation(model)),
-        Hit::Tables => return Some(cycle_tables(model, 1)),
-        Hit::Nothing => return None,
+        PartitionClickTarget::Previous => select_adjacent_partition(model, false),
+        PartitionClickTarget::Next => select_adjacent_partition(model, true),
+        PartitionClickTarget::Truncation => return Some(replay_truncation(model)),
+        PartitionClickTarget::Tables => return Some(cycle_tables(model, 1)),
+        PartitionClickTarget::Nothing => return None,
     }
     Some(Vec::new())
 }

@@ -11,24 +11,24 @@
 //! Invariants: drawing and the mouse share [`current_layout`]. Only one range of offsets of one partition is drawn.
 
 use super::layout::{PartitionLayout, current_layout};
-use super::tables::join_brokers;
+use super::tables::format_broker_ids;
 use super::{PartitionScreen, keys, tables, tracks, truncation};
 use crate::glyphs;
-use crate::keymap::KeyTable;
-use crate::layout::{FrameLayout, WidthClass};
+use crate::keymap::ScreenKeymap;
+use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_count, format_offset, plural};
+use crate::numbers::{UNKNOWN, format_count, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
-use crate::widgets::hints::HintRow;
+use crate::widgets::hints::KeyHintRow;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_observer::view::{BrokerId, ClockMode, ClusterView, PartitionDetailView};
 use ratatui::layout::Rect;
 
 /// The target of a click.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Hit {
+pub(super) enum PartitionClickTarget {
     Replica(BrokerId),
     /// The partition before.
     Previous,
@@ -42,47 +42,52 @@ pub(super) enum Hit {
 }
 
 /// The target at a place.
-pub(super) fn hit_test(model: &Model, xray: &PartitionDetailView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
-    let layout = current_layout(model, xray, frame);
-    let name_end = frame.body.x + 3 + width(&xray.name.to_string());
+pub(super) fn hit_test(
+    model: &Model,
+    detail: &PartitionDetailView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> PartitionClickTarget {
+    let layout = current_layout(model, detail, frame);
+    let name_end = frame.body.x + 3 + width(&detail.name.to_string());
     if y == layout.title {
         return match x {
-            x if x < frame.body.x + 3 => Hit::Previous,
-            x if x >= name_end && x < name_end + 3 => Hit::Next,
-            _ => Hit::Nothing,
+            x if x < frame.body.x + 3 => PartitionClickTarget::Previous,
+            x if x >= name_end && x < name_end + 3 => PartitionClickTarget::Next,
+            _ => PartitionClickTarget::Nothing,
         };
     }
     if let Some(track) = layout.tracks.iter().find(|track| (track.y..track.y + track.height).contains(&y)) {
-        return Hit::Replica(xray.replicas[track.index].broker);
+        return PartitionClickTarget::Replica(detail.replicas[track.index].broker);
     }
     let within = |area: Rect| (area.y..area.bottom()).contains(&y);
     match () {
-        () if within(layout.truncation) => Hit::Truncation,
-        () if within(layout.tables) => Hit::Tables,
-        () => Hit::Nothing,
+        () if within(layout.truncation) => PartitionClickTarget::Truncation,
+        () if within(layout.tables) => PartitionClickTarget::Tables,
+        () => PartitionClickTarget::Nothing,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
-    let Some(xray) = view.partition_detail.as_deref() else {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
+    let Some(detail) = view.partition_detail.as_deref() else {
         draw_empty_state(pen, model, frame.body);
         return;
     };
-    let layout = current_layout(model, xray, frame);
+    let layout = current_layout(model, detail, frame);
     let PartitionScreen { from, per_cell, cells_per_offset, .. } = model.partition;
     let axis = OffsetAxis { x: layout.x, cells: layout.cells, from, per_cell, cells_per_offset };
-    draw_summary(pen, xray, &axis, &layout, frame, is_not_recorded(view, xray));
-    tracks::draw(pen, model, view, xray, &axis, &layout, frame);
-    if let Some(truncation) = xray.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
-        truncation::draw(pen, xray, truncation, model.partition.replay_step(model.now_ms), layout.truncation, frame);
+    draw_summary(pen, detail, &axis, &layout, frame, is_not_recorded(view, detail));
+    tracks::draw(pen, model, view, detail, &axis, &layout, frame);
+    if let Some(truncation) = detail.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
+        truncation::draw(pen, detail, truncation, model.partition.replay_step(model.now_ms), layout.truncation, frame);
     }
-    tables::draw(pen, xray, model.partition.pane, layout.tables, frame);
+    tables::draw(pen, detail, model.partition.pane, layout.tables, frame);
 }
 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is shown.
-fn is_not_recorded(view: &ClusterView, xray: &PartitionDetailView) -> bool {
-    let has_batches = xray.replicas.iter().any(|replica| replica.batches.is_some());
+fn is_not_recorded(view: &ClusterView, detail: &PartitionDetailView) -> bool {
+    let has_batches = detail.replicas.iter().any(|replica| replica.batches.is_some());
     !has_batches && view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. })
 }
 
@@ -103,46 +108,46 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
 /// `‹ orders-0 ›  ◆ leader 3  epoch 8 …`, with the legend of the colours at the right if there is room.
 fn draw_summary(
     pen: &mut Pen<'_>,
-    xray: &PartitionDetailView,
+    detail: &PartitionDetailView,
     axis: &OffsetAxis,
     layout: &PartitionLayout,
-    frame: FrameLayout,
+    frame: ScreenLayout,
     is_unknown: bool,
 ) {
     let theme = pen.theme;
     let (dim, strong) = (theme.fg(ColorRole::Dim), theme.bold(ColorRole::Text));
-    let is_narrow = frame.width == WidthClass::Narrow;
+    let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let gap = if is_narrow { "  " } else { "   " };
     let arrow = |there: bool| theme.bold(if there { ColorRole::Focus } else { ColorRole::Line });
-    let name = xray.name.to_string();
+    let name = detail.name.to_string();
     let mut pieces: Vec<StyledText<'_>> = vec![
-        styled("‹ ", arrow(xray.previous.is_some())),
+        styled("‹ ", arrow(detail.previous.is_some())),
         styled(truncate_middle(&name, frame.body.width / 3).into_owned(), strong),
-        styled(" ›", arrow(xray.next.is_some())),
+        styled(" ›", arrow(detail.next.is_some())),
         styled(gap, dim),
     ];
-    match xray.leader {
+    match detail.leader {
         Some(leader) => {
             pieces.push(styled(if is_narrow { "◆ " } else { "◆ leader " }, theme.fg(ColorRole::Lead)));
             pieces.push(styled(leader.to_string(), strong));
         }
         None => pieces.push(styled(format!("{} no leader", glyphs::DEAD), theme.bold(ColorRole::Dead))),
     }
-    let is_below = xray.isr.len() < xray.min_isr as usize;
+    let is_below = detail.isr.len() < detail.min_isr as usize;
     let isr = if is_below { theme.bold(ColorRole::Dead) } else { strong };
-    let told = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
+    let format_or_unknown = |value: Option<i64>| value.map_or(UNKNOWN.to_owned(), format_offset);
     pieces.extend([
         styled(format!("{gap}epoch "), dim),
-        styled(xray.leader_epoch.to_string(), strong),
+        styled(detail.leader_epoch.to_string(), strong),
         styled(format!("{gap}ISR "), dim),
-        styled(join_brokers(&xray.isr), isr),
+        styled(format_broker_ids(&detail.isr), isr),
     ]);
     if !is_narrow {
-        let least = if xray.min_isr > 0 { xray.min_isr.to_string() } else { UNKNOWN.to_owned() };
+        let least = if detail.min_isr > 0 { detail.min_isr.to_string() } else { UNKNOWN.to_owned() };
         pieces.extend([styled(format!("{gap}min ISR "), dim), styled(least, strong)]);
     }
-    pieces.extend([styled(format!("{gap}HW "), dim), styled(told(xray.high_watermark), strong)]);
-    match (xray.stalled_since_ms, xray.records_per_s) {
+    pieces.extend([styled(format!("{gap}HW "), dim), styled(format_or_unknown(detail.high_watermark), strong)]);
+    match (detail.stalled_since_ms, detail.records_per_s) {
         (Some(_), _) => pieces.push(styled(format!(" {} stalled", glyphs::HALTED), theme.fg(ColorRole::Lag))),
         (None, Some(rate)) => pieces.push(styled(format!(" +{}/s", format_count(rate)), dim)),
         (None, None) => {}
@@ -162,18 +167,18 @@ fn draw_summary(
         }
     }
     let scale = match axis.cells_per_offset {
-        ..=1 => format!("1 cell = {}", plural(axis.per_cell.max(1), "record")),
+        ..=1 => format!("1 cell = {}", pluralize(axis.per_cell.max(1), "record")),
         wide => format!("1 record = {wide} cells"),
     };
     let mut legend: Vec<StyledText<'_>> = Vec::new();
-    let mut epochs: Vec<i32> = tracks::epochs_in_view(xray, axis);
+    let mut epochs: Vec<i32> = tracks::epochs_in_view(detail, axis);
     epochs.reverse();
     epochs.truncate(3);
     for epoch in epochs {
-        legend.push(styled("  ", theme.epoch(epoch)));
+        legend.push(styled("  ", theme.epoch_style(epoch)));
         legend.push(styled(format!(" epoch {epoch}   "), dim));
     }
-    if xray.replicas.iter().any(|replica| replica.diverges_at.is_some()) {
+    if detail.replicas.iter().any(|replica| replica.diverges_at.is_some()) {
         legend.push(styled("╱╱", theme.fg(ColorRole::Dead)));
         legend.push(styled(" will be removed   ", dim));
     }
@@ -185,10 +190,10 @@ fn draw_summary(
 }
 
 /// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    let row = HintRow::begin(pen, frame);
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
+    let row = KeyHintRow::begin(pen, frame);
     match &model.pending_confirm {
         Some(armed) => draw_confirm_hint(pen, armed, row.x, row.until, row.y),
-        None => row.draw_keys(pen, &KeyTable(keys::KEYS).hints(model)),
+        None => row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
     }
 }

@@ -1,16 +1,16 @@
 //! The graph in terminal cells: the positions of boxes, and the lines between them.
 //!
-//! Invariants: drawing and clicks use the same [`BoxGrid`]. Each cell of a line knows its direction, so lines that join
+//! Invariants: drawing and clicks use the same [`GraphNodeGrid`]. Each cell of a line knows its direction, so lines that join
 //! and lines that cross look different. The selected item is always visible.
 //!
 //! Not here: the content of boxes (`view`).
 
 use super::PipelineNode;
-use super::layout::{EdgeSegment, GraphLayout, NodeSlot};
+use super::layout::{GraphEdgeSegment, GraphSlot, PipelineGraphLayout};
 use crate::numbers::{format_count, format_lag};
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{PipelineEdge, Pipelines};
+use kafkarium_observer::view::{PipelineEdge, PipelineGraph};
 use ratatui::layout::{Position, Rect};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ const WEST: u8 = 8;
 
 /// The positions of the boxes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct BoxGrid {
+pub(super) struct GraphNodeGrid {
     area: Rect,
     box_width: u16,
     gap: u16,
@@ -42,8 +42,8 @@ pub(super) struct BoxGrid {
     rows: usize,
 }
 
-impl BoxGrid {
-    pub(super) fn new(plan: &GraphLayout, area: Rect, selected: Option<&PipelineNode>) -> BoxGrid {
+impl GraphNodeGrid {
+    pub(super) fn new(plan: &PipelineGraphLayout, area: Rect, selected: Option<&PipelineNode>) -> GraphNodeGrid {
         let most = usize::from((area.width + GAP.0) / (BOX.0 + GAP.0)).max(1);
         let columns = plan.columns.clamp(1, most);
         let each = area.width / u16::try_from(columns).unwrap_or(1);
@@ -54,45 +54,45 @@ impl BoxGrid {
             [(5, 1), (5, 0), (4, 0)].into_iter().find(|(height, between)| fits(*height, *between)).unwrap_or((4, 0));
         let step = box_height + between;
         let rows = usize::from((area.height + between) / step).max(1);
-        let place = selected.and_then(|node| plan.slot_of(node));
+        let slot = selected.and_then(|node| plan.slot_of(node));
         let first = |at: usize, room: usize, all: usize| at.saturating_sub(room / 2).min(all.saturating_sub(room));
-        BoxGrid {
+        GraphNodeGrid {
             area,
             box_width,
             gap,
             box_height,
             step,
-            first_column: place.map_or(0, |place| first(place.column, columns, plan.columns)),
+            first_column: slot.map_or(0, |slot| first(slot.column, columns, plan.columns)),
             columns,
-            first_row: place.map_or(0, |place| first(place.row, rows, plan.rows)),
+            first_row: slot.map_or(0, |slot| first(slot.row, rows, plan.rows)),
             rows,
         }
     }
 
     /// The cells of a place, if it is visible.
-    pub(super) fn box_area(&self, place: &NodeSlot) -> Option<Rect> {
-        let column = place.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
-        let row = place.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
+    pub(super) fn box_area(&self, slot: &GraphSlot) -> Option<Rect> {
+        let column = slot.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
+        let row = slot.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
         let (column, row) = (u16::try_from(column).ok()?, u16::try_from(row).ok()?);
         let (x, y) = (self.area.x + column * (self.box_width + self.gap), self.area.y + row * self.step);
         Some(Rect { x, y, width: self.box_width, height: self.box_height })
     }
 
     /// The item at a cell.
-    pub(super) fn node_at(&self, plan: &GraphLayout, (x, y): (u16, u16)) -> Option<PipelineNode> {
-        let is_there = |place: &&NodeSlot| self.box_area(place).is_some_and(|cells| cells.contains(Position { x, y }));
-        plan.slots.iter().filter(|place| place.node.is_some()).find(is_there)?.node.clone()
+    pub(super) fn node_at(&self, plan: &PipelineGraphLayout, (x, y): (u16, u16)) -> Option<PipelineNode> {
+        let is_there = |slot: &&GraphSlot| self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }));
+        plan.slots.iter().filter(|slot| slot.node.is_some()).find(is_there)?.node.clone()
     }
 }
 
 /// The lines, cell by cell.
 #[derive(Debug, Default)]
-struct EdgeCanvas {
+struct GraphEdgeCanvas {
     cells: BTreeMap<(u16, u16), (u8, bool)>,
 }
 
-impl EdgeCanvas {
-    fn mark(&mut self, at: (u16, u16), directions: u8, is_heavy: bool) {
+impl GraphEdgeCanvas {
+    fn mark_cell(&mut self, at: (u16, u16), directions: u8, is_heavy: bool) {
         let cell = self.cells.entry(at).or_default();
         *cell = (cell.0 | directions, cell.1 || is_heavy);
     }
@@ -102,18 +102,18 @@ impl EdgeCanvas {
         for x in x1..=x2 {
             let y = if x < turn { y1 } else { y2 };
             if x != turn || y1 == y2 {
-                self.mark((x, y), EAST | WEST, is_heavy);
+                self.mark_cell((x, y), EAST | WEST, is_heavy);
             }
         }
         if y1 == y2 {
             return;
         }
         let (out, back) = if y2 > y1 { (SOUTH, NORTH) } else { (NORTH, SOUTH) };
-        self.mark((turn, y1), WEST | out, is_heavy);
+        self.mark_cell((turn, y1), WEST | out, is_heavy);
         for y in y1.min(y2) + 1..y1.max(y2) {
-            self.mark((turn, y), NORTH | SOUTH, is_heavy);
+            self.mark_cell((turn, y), NORTH | SOUTH, is_heavy);
         }
-        self.mark((turn, y2), EAST | back, is_heavy);
+        self.mark_cell((turn, y2), EAST | back, is_heavy);
     }
 
     fn is_free(&self, x: u16, y: u16, cells: u16) -> bool {
@@ -149,10 +149,10 @@ fn line_glyph(directions: u8, is_heavy: bool) -> &'static str {
 }
 
 /// The traffic of a line, and whether its records wait for the bottleneck.
-fn segment_edge<'a>(
-    pipelines: &'a Pipelines,
-    plan: &GraphLayout,
-    segment: &EdgeSegment,
+fn edge_of_segment<'a>(
+    pipelines: &'a PipelineGraph,
+    plan: &PipelineGraphLayout,
+    segment: &GraphEdgeSegment,
 ) -> Option<(&'a PipelineEdge, bool)> {
     let line = plan.lines.get(segment.line)?;
     let one = pipelines.applications.get(line.application)?;
@@ -163,24 +163,29 @@ fn segment_edge<'a>(
 }
 
 /// A visible piece of a line.
-struct VisibleSegment<'a> {
-    segment: &'a EdgeSegment,
+struct VisibleEdgeSegment<'a> {
+    segment: &'a GraphEdgeSegment,
     from: (u16, u16),
     to: (u16, u16),
     turn: u16,
 }
 
 /// Draws all lines with their traffic.
-pub(super) fn draw_edges(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &GraphLayout, grid: &BoxGrid) {
+pub(super) fn draw_edges(
+    pen: &mut Pen<'_>,
+    pipelines: &PipelineGraph,
+    plan: &PipelineGraphLayout,
+    grid: &GraphNodeGrid,
+) {
     let drawn = visible_segments(plan, grid);
-    let mut wires = EdgeCanvas::default();
+    let mut wires = GraphEdgeCanvas::default();
     for one in &drawn {
-        let waits = segment_edge(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
+        let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
         wires.connect(one.from, one.to, one.turn, waits);
         // A line passes through its own place between two boxes.
-        let place = &plan.slots[one.segment.to];
-        if let Some(cells) = grid.box_area(place).filter(|_| place.node.is_none()) {
-            (cells.x..cells.right()).for_each(|x| wires.mark((x, one.to.1), EAST | WEST, waits));
+        let slot = &plan.slots[one.segment.to];
+        if let Some(cells) = grid.box_area(slot).filter(|_| slot.node.is_none()) {
+            (cells.x..cells.right()).for_each(|x| wires.mark_cell((x, one.to.1), EAST | WEST, waits));
         }
     }
     let theme = pen.theme;
@@ -189,14 +194,14 @@ pub(super) fn draw_edges(pen: &mut Pen<'_>, pipelines: &Pipelines, plan: &GraphL
         pen.text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
     }
     for one in drawn.iter().filter(|one| plan.slots[one.segment.to].node.is_some()) {
-        let waits = segment_edge(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
+        let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
         let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
         pen.text(one.to.0, one.to.1, 1, "►", style);
     }
     draw_labels(pen, pipelines, plan, &drawn, &wires);
 }
 
-fn visible_segments<'a>(plan: &'a GraphLayout, grid: &BoxGrid) -> Vec<VisibleSegment<'a>> {
+fn visible_segments<'a>(plan: &'a PipelineGraphLayout, grid: &GraphNodeGrid) -> Vec<VisibleEdgeSegment<'a>> {
     let mut drawn = Vec::new();
     // Lines from different places turn at different columns, so that users can follow them.
     let mut turns: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
@@ -210,10 +215,10 @@ fn visible_segments<'a>(plan: &'a GraphLayout, grid: &BoxGrid) -> Vec<VisibleSeg
         let (Some(left), Some(right)) = (grid.box_area(from), grid.box_area(to)) else { continue };
         let (x1, x2) = (left.right(), right.x.saturating_sub(1));
         let turning = turns.get(&from.column);
-        let at = turning.and_then(|all| all.iter().position(|place| *place == segment.from)).unwrap_or(0);
+        let at = turning.and_then(|all| all.iter().position(|slot| *slot == segment.from)).unwrap_or(0);
         let room = usize::from(x2.saturating_sub(x1 + 3)).max(1);
         let turn = x1 + 1 + u16::try_from(at * 2 % room).unwrap_or(0);
-        drawn.push(VisibleSegment { segment, from: (x1, left.y + 2), to: (x2, right.y + 2), turn });
+        drawn.push(VisibleEdgeSegment { segment, from: (x1, left.y + 2), to: (x2, right.y + 2), turn });
     }
     drawn
 }
@@ -221,15 +226,15 @@ fn visible_segments<'a>(plan: &'a GraphLayout, grid: &BoxGrid) -> Vec<VisibleSeg
 /// Writes the traffic of each line beside it, if there is room.
 fn draw_labels(
     pen: &mut Pen<'_>,
-    pipelines: &Pipelines,
-    plan: &GraphLayout,
-    drawn: &[VisibleSegment<'_>],
-    wires: &EdgeCanvas,
+    pipelines: &PipelineGraph,
+    plan: &PipelineGraphLayout,
+    drawn: &[VisibleEdgeSegment<'_>],
+    wires: &GraphEdgeCanvas,
 ) {
     let theme = pen.theme;
     let mut taken: Vec<Rect> = Vec::new();
     for one in drawn {
-        let Some((edge, waits)) = segment_edge(pipelines, plan, one.segment) else { continue };
+        let Some((edge, waits)) = edge_of_segment(pipelines, plan, one.segment) else { continue };
         let line = &plan.lines[one.segment.line];
         // Beside the application, where no other line has the same traffic.
         let is_last = plan.slots[one.segment.to].node.is_some();
@@ -269,7 +274,7 @@ mod tests {
 
     #[test]
     fn lines_that_meet_are_joined() {
-        let mut wires = EdgeCanvas::default();
+        let mut wires = GraphEdgeCanvas::default();
         wires.connect((0, 0), (6, 0), 2, false);
         wires.connect((0, 0), (6, 3), 2, false);
         let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
@@ -279,7 +284,7 @@ mod tests {
 
     #[test]
     fn a_heavy_line_has_heavy_corners() {
-        let mut wires = EdgeCanvas::default();
+        let mut wires = GraphEdgeCanvas::default();
         wires.connect((0, 4), (6, 0), 3, true);
         let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(0, 4), at(3, 4), at(3, 2), at(3, 0), at(5, 0)], ["━", "┛", "┃", "┏", "━"]);

@@ -2,23 +2,24 @@
 
 use super::PipelineNode;
 use crate::glyphs;
-use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_span, plural};
+use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{
-    Application, ClusterView, PartitionSeverity, PipelineEdge, PipelineTopic, Pipelines, format_client_metrics,
+    ClusterView, PartitionSeverity, PipelineApplication, PipelineEdge, PipelineGraph, PipelineTopic,
+    format_client_metrics,
 };
 use ratatui::layout::Rect;
 
 /// Cells of a label.
 const LABEL_CELLS: u16 = 11;
 
-fn find_topic<'a>(pipelines: &'a Pipelines, name: &str) -> Option<&'a PipelineTopic> {
+fn find_topic<'a>(pipelines: &'a PipelineGraph, name: &str) -> Option<&'a PipelineTopic> {
     pipelines.topics.iter().find(|topic| *topic.name == *name)
 }
 
 /// The symbol and colour of an item.
-pub(super) fn node_mark(pipelines: &Pipelines, node: &PipelineNode) -> (&'static str, ColorRole) {
+pub(super) fn node_glyph(pipelines: &PipelineGraph, node: &PipelineNode) -> (&'static str, ColorRole) {
     match node {
         PipelineNode::Topic(_) => (glyphs::TOPIC, ColorRole::Sync),
         PipelineNode::Application(name) => {
@@ -33,10 +34,10 @@ pub(super) fn node_mark(pipelines: &Pipelines, node: &PipelineNode) -> (&'static
 }
 
 /// The kind of an item.
-pub(super) fn node_kind(pipelines: &Pipelines, node: &PipelineNode) -> &'static str {
+pub(super) fn node_kind(pipelines: &PipelineGraph, node: &PipelineNode) -> &'static str {
     let PipelineNode::Application(name) = node else { return "topic" };
     let kind = pipelines.application(name).map_or("", |one| one.kind.label());
-    match node_mark(pipelines, node).0 {
+    match node_glyph(pipelines, node).0 {
         _ if !kind.is_empty() => kind,
         glyphs::SOURCE => "source",
         glyphs::SINK => "sink",
@@ -44,11 +45,11 @@ pub(super) fn node_kind(pipelines: &Pipelines, node: &PipelineNode) -> &'static 
     }
 }
 
-/// The most important fact about an item, in a few words.
-pub(super) fn node_summary(pipelines: &Pipelines, node: &PipelineNode) -> String {
+/// The most important property of an item, in a few words.
+pub(super) fn node_summary(pipelines: &PipelineGraph, node: &PipelineNode) -> String {
     match node {
         PipelineNode::Topic(name) => find_topic(pipelines, name).map_or_else(String::new, |topic| {
-            let parts = plural(topic.partitions as u64, "part");
+            let parts = pluralize(topic.partitions as u64, "part");
             match topic.severity {
                 PartitionSeverity::Healthy => parts,
                 PartitionSeverity::NoLeader => format!("{parts}, no leader"),
@@ -60,20 +61,20 @@ pub(super) fn node_summary(pipelines: &Pipelines, node: &PipelineNode) -> String
             let Some(one) = pipelines.application(name) else { return String::new() };
             let bottleneck = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name);
             if one.throttle_ms > 0 {
-                return format!("throttled {}", format_span(one.throttle_ms));
+                return format!("throttled {}", format_duration(one.throttle_ms));
             }
             match (bottleneck, one.members) {
                 (Some(bottleneck), _) => {
                     format!("{}/s of {}", format_lag(bottleneck.takes_per_s), format_lag(bottleneck.offered_per_s))
                 }
                 (None, 0) => one.processes.first().map_or_else(String::new, |process| process.name.to_string()),
-                (None, members) => plural(members as u64, "member"),
+                (None, members) => pluralize(members as u64, "member"),
             }
         }
     }
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, pipelines: &Pipelines, node: &PipelineNode, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, pipelines: &PipelineGraph, node: &PipelineNode, area: Rect) {
     let lines = match node {
         PipelineNode::Application(name) => pipelines.application(name).map(|one| application_lines(pipelines, one)),
         PipelineNode::Topic(name) => find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic)),
@@ -95,22 +96,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, pipelines: &Pipelines,
     }
 }
 
-type DetailLines = Vec<(&'static str, String, ColorRole)>;
+type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
 
-fn application_lines(pipelines: &Pipelines, one: &Application) -> DetailLines {
+fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> NodeDetailLines {
     let mut lines = Vec::new();
     if let Some(bottleneck) = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name) {
-        let delay =
-            bottleneck.delay_ms().map_or_else(String::new, |delay_ms| format!(": {} of work", format_span(delay_ms)));
+        let delay = bottleneck
+            .delay_ms()
+            .map_or_else(String::new, |delay_ms| format!(": {} of work", format_duration(delay_ms)));
         let text = format!("{} records in {}{delay}", format_count(bottleneck.waits), bottleneck.topic);
         lines.push(("waiting", text, ColorRole::Lag));
     }
     if one.throttle_ms > 0 {
-        let text = format!("for up to {}: it has used up a quota", format_span(one.throttle_ms));
+        let text = format!("for up to {}: it has used up a quota", format_duration(one.throttle_ms));
         lines.push(("throttled", text, ColorRole::Lag));
     }
     if !one.groups.is_empty() {
-        let text = format!("{}, {}", one.groups.join(", "), plural(one.members as u64, "member"));
+        let text = format!("{}, {}", one.groups.join(", "), pluralize(one.members as u64, "member"));
         lines.push(("group", text, ColorRole::Text));
     }
     if !one.kind.label().is_empty() {
@@ -134,9 +136,9 @@ fn application_lines(pipelines: &Pipelines, one: &Application) -> DetailLines {
     lines
 }
 
-fn topic_lines(view: &ClusterView, pipelines: &Pipelines, topic: &PipelineTopic) -> DetailLines {
-    let client_names = |edges: fn(&Application) -> &[PipelineEdge]| {
-        let uses_topic = |one: &&Application| edges(one).iter().any(|edge| edge.topic == topic.name);
+fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTopic) -> NodeDetailLines {
+    let client_names = |edges: fn(&PipelineApplication) -> &[PipelineEdge]| {
+        let uses_topic = |one: &&PipelineApplication| edges(one).iter().any(|edge| edge.topic == topic.name);
         let names: Vec<&str> = pipelines.applications.iter().filter(uses_topic).map(|one| &*one.name).collect();
         match (names.is_empty(), view.host.attached.is_some()) {
             (false, _) => names.join(", "),
@@ -156,7 +158,7 @@ fn topic_lines(view: &ClusterView, pipelines: &Pipelines, topic: &PipelineTopic)
 const COLUMNS: [(&str, u16); 4] = [("RECORDS/S", 11), ("BYTES/S", 10), ("WAIT", 8), ("AGE", 9)];
 
 /// Draws the traffic between an item and its neighbours.
-pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &Pipelines, node: &PipelineNode, area: Rect) {
+pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &PipelineNode, area: Rect) {
     let theme = pen.theme;
     let numbers: u16 = COLUMNS.iter().map(|(_, cells)| cells).sum();
     let name_cells = area.width.saturating_sub(numbers + 8);
@@ -165,11 +167,12 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &Pipelines, node: &Pipe
         pen.text_right(x, x + cells, area.y, heading, theme.fg(ColorRole::Faint));
         x += cells;
     }
-    let of_one = |one: &Application, is_wanted: &dyn Fn(&PipelineEdge) -> bool| -> Vec<(&'static str, PipelineEdge)> {
-        let reads = one.reads.iter().map(|edge| ("reads", edge));
-        let all = reads.chain(one.writes.iter().map(|edge| ("writes", edge)));
-        all.filter(|(_, edge)| is_wanted(edge)).map(|(verb, edge)| (verb, edge.clone())).collect()
-    };
+    let of_one =
+        |one: &PipelineApplication, is_wanted: &dyn Fn(&PipelineEdge) -> bool| -> Vec<(&'static str, PipelineEdge)> {
+            let reads = one.reads.iter().map(|edge| ("reads", edge));
+            let all = reads.chain(one.writes.iter().map(|edge| ("writes", edge)));
+            all.filter(|(_, edge)| is_wanted(edge)).map(|(verb, edge)| (verb, edge.clone())).collect()
+        };
     let rows: Vec<(&str, String, PipelineEdge)> = match node {
         PipelineNode::Application(name) => {
             let rows = pipelines.application(name).map(|one| of_one(one, &|edge| !edge.own)).unwrap_or_default();
@@ -190,7 +193,7 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &Pipelines, node: &Pipe
             or_unknown(edge.records_per_s, format_count),
             or_unknown(edge.bytes_per_s, format_bytes),
             or_unknown(edge.waits, format_count),
-            or_unknown(edge.age_ms, format_span),
+            or_unknown(edge.age_ms, format_duration),
         ];
         let mut x = area.x + 8 + name_cells;
         for ((_, cells), value) in COLUMNS.into_iter().zip(values) {

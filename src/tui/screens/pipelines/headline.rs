@@ -2,13 +2,13 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::headline::sentence::{Headline, HeadlineLevel, headline, plain, strong, waiting};
-use crate::numbers::{format_count, format_span, plural};
-use kafkarium_observer::view::{Bottleneck, ClusterView, ExplainSubject, Pipelines};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting};
+use crate::numbers::{format_count, format_duration, pluralize};
+use kafkarium_observer::view::{ClusterView, ExplainSubject, PipelineBottleneck, PipelineGraph};
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.
-pub(super) fn for_pipelines(view: &ClusterView) -> Option<Headline> {
+pub(super) fn for_pipelines(view: &ClusterView) -> Option<StatusHeadline> {
     let pipelines = view.pipelines.as_deref()?;
     match &pipelines.bottleneck {
         Some(bottleneck) => Some(bottleneck_headline(bottleneck)),
@@ -16,16 +16,16 @@ pub(super) fn for_pipelines(view: &ClusterView) -> Option<Headline> {
     }
 }
 
-fn bottleneck_headline(bottleneck: &Bottleneck) -> Headline {
-    let Bottleneck { application, topic, waits: behind, takes_per_s, offered_per_s } = bottleneck;
+fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
+    let PipelineBottleneck { application, topic, waits: behind, takes_per_s, offered_per_s } = bottleneck;
     let (takes, offered, behind) = (format_count(*takes_per_s), format_count(*offered_per_s), format_count(*behind));
     let delay = match bottleneck.delay_ms() {
-        Some(delay_ms) => format!("a record waits {}", format_span(delay_ms)),
+        Some(delay_ms) => format!("a record waits {}", format_duration(delay_ms)),
         None => "it takes none".to_owned(),
     };
     headline(
         "SLOW",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![waiting(format!("{application} is the bottleneck: {behind} wait."))],
             vec![
@@ -41,19 +41,19 @@ fn bottleneck_headline(bottleneck: &Bottleneck) -> Headline {
             ],
         ],
     )
-    .about(ExplainSubject::Application(Arc::clone(application)))
+    .subject(ExplainSubject::Application(Arc::clone(application)))
 }
 
 /// The application with the longest throttle time, because it exceeds a quota.
-fn throttled_headline(pipelines: &Pipelines) -> Option<Headline> {
+fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let slowed = pipelines.applications.iter().filter(|one| one.throttle_ms > 0);
     let others = slowed.clone().count().saturating_sub(1);
     let worst = slowed.max_by_key(|one| one.throttle_ms)?;
-    let (name, wait) = (&worst.name, format_span(worst.throttle_ms));
+    let (name, wait) = (&worst.name, format_duration(worst.throttle_ms));
     let others = if others > 0 { format!(" {} more.", format_count(others as u64)) } else { String::new() };
     let text = headline(
         "QUOTA",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![waiting(format!("A quota slows {name}: it waits {wait}."))],
             vec![
@@ -67,20 +67,20 @@ fn throttled_headline(pipelines: &Pipelines) -> Option<Headline> {
             ],
         ],
     );
-    Some(text.about(ExplainSubject::Application(Arc::clone(name))))
+    Some(text.subject(ExplainSubject::Application(Arc::clone(name))))
 }
 
-fn healthy_headline(pipelines: &Pipelines) -> Option<Headline> {
+fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     if pipelines.applications.is_empty() {
         return None;
     }
-    let applications = plural(pipelines.applications.len() as u64, "application");
-    let topics = plural(pipelines.topics.len() as u64, "topic");
+    let applications = pluralize(pipelines.applications.len() as u64, "application");
+    let topics = pluralize(pipelines.topics.len() as u64, "topic");
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
     let short = || strong(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
     Some(headline(
         "FLOWS",
-        HeadlineLevel::Good,
+        HeadlineSeverity::Good,
         [
             vec![short()],
             vec![short(), plain(" Every application keeps up.")],

@@ -10,7 +10,7 @@
 //! Not here: terminal cells (`canvas`).
 
 use super::PipelineNode;
-use kafkarium_observer::view::Pipelines;
+use kafkarium_observer::view::PipelineGraph;
 use std::collections::BTreeMap;
 
 /// How often the rows are aligned, in each direction.
@@ -20,7 +20,7 @@ pub(super) const NODES_MAX: usize = 120;
 
 /// The column and row of a node, or of an edge that passes through the column.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct NodeSlot {
+pub(super) struct GraphSlot {
     /// The item; `None`: only a line.
     pub node: Option<PipelineNode>,
     /// From the left.
@@ -31,18 +31,18 @@ pub(super) struct NodeSlot {
 
 /// A segment of an edge, from a slot to one in the next column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct EdgeSegment {
-    /// Where it begins, in [`GraphLayout::slots`].
+pub(super) struct GraphEdgeSegment {
+    /// Where it begins, in [`PipelineGraphLayout::slots`].
     pub from: usize,
     /// Where it ends.
     pub to: usize,
-    /// Which line, in [`GraphLayout::lines`].
+    /// Which line, in [`PipelineGraphLayout::lines`].
     pub line: usize,
 }
 
 /// Identifies an edge among the reads or writes of an application.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct EdgeRef {
+pub(super) struct PipelineEdgeId {
     pub application: usize,
     /// Whether the application reads; else it writes.
     pub reads: bool,
@@ -52,14 +52,14 @@ pub(super) struct EdgeRef {
 
 /// The layout of the pipeline graph: a column and a row for each node, and the segments of each edge.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct GraphLayout {
+pub(super) struct PipelineGraphLayout {
     /// Of items, and of passing lines.
-    pub slots: Vec<NodeSlot>,
+    pub slots: Vec<GraphSlot>,
     /// All pieces of lines.
-    pub segments: Vec<EdgeSegment>,
-    pub lines: Vec<EdgeRef>,
+    pub segments: Vec<GraphEdgeSegment>,
+    pub lines: Vec<PipelineEdgeId>,
     /// Lines that lead back to an earlier item.
-    pub back_edges: Vec<EdgeRef>,
+    pub back_edges: Vec<PipelineEdgeId>,
     pub columns: usize,
     pub rows: usize,
     /// The number of items without a place, because there are too many.
@@ -67,13 +67,13 @@ pub(super) struct GraphLayout {
 }
 
 /// The graph by numbers.
-struct Graph {
+struct IndexedGraph {
     nodes: Vec<PipelineNode>,
     /// From, to, and the line.
-    edges: Vec<(usize, usize, EdgeRef)>,
+    edges: Vec<(usize, usize, PipelineEdgeId)>,
 }
 
-fn build_graph(pipelines: &Pipelines) -> (Graph, usize) {
+fn build_graph(pipelines: &PipelineGraph) -> (IndexedGraph, usize) {
     let all = pipelines.applications.iter().enumerate();
     let mut applications: Vec<usize> = all.map(|(number, _)| number).collect();
     let mut left_out = 0;
@@ -90,7 +90,7 @@ fn build_graph(pipelines: &Pipelines) -> (Graph, usize) {
         applications.sort();
     }
     let mut numbers: BTreeMap<PipelineNode, usize> = BTreeMap::new();
-    let mut graph = Graph { nodes: Vec::new(), edges: Vec::new() };
+    let mut graph = IndexedGraph { nodes: Vec::new(), edges: Vec::new() };
     let mut number_of = |node: PipelineNode, nodes: &mut Vec<PipelineNode>| {
         *numbers.entry(node.clone()).or_insert_with(|| {
             nodes.push(node);
@@ -105,14 +105,14 @@ fn build_graph(pipelines: &Pipelines) -> (Graph, usize) {
         for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
             let topic = number_of(PipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
             let (from, to) = if reads { (topic, own) } else { (own, topic) };
-            graph.edges.push((from, to, EdgeRef { application, reads, edge }));
+            graph.edges.push((from, to, PipelineEdgeId { application, reads, edge }));
         }
     }
     (graph, left_out)
 }
 
 /// Removes the edges that lead back: those to an item on the present path.
-fn remove_back_edges(graph: &mut Graph) -> Vec<EdgeRef> {
+fn remove_back_edges(graph: &mut IndexedGraph) -> Vec<PipelineEdgeId> {
     #[derive(Clone, Copy, PartialEq)]
     enum VisitState {
         New,
@@ -166,7 +166,7 @@ fn remove_back_edges(graph: &mut Graph) -> Vec<EdgeRef> {
 }
 
 /// The longest path to each node, in steps.
-fn assign_layers(graph: &Graph) -> Vec<usize> {
+fn assign_layers(graph: &IndexedGraph) -> Vec<usize> {
     let mut layers = vec![0; graph.nodes.len()];
     // Without cycles this ends after as many rounds as the longest path has steps.
     for _ in 0..graph.nodes.len() {
@@ -192,32 +192,32 @@ fn assign_layers(graph: &Graph) -> Vec<usize> {
     layers
 }
 
-impl GraphLayout {
+impl PipelineGraphLayout {
     /// Computes the layout.
-    pub(super) fn new(pipelines: &Pipelines) -> GraphLayout {
+    pub(super) fn new(pipelines: &PipelineGraph) -> PipelineGraphLayout {
         let (mut graph, omitted) = build_graph(pipelines);
         let back_edges = remove_back_edges(&mut graph);
         let layers = assign_layers(&graph);
         let slot =
-            |(node, column): (&PipelineNode, &usize)| NodeSlot { node: Some(node.clone()), column: *column, row: 0 };
-        let mut plan = GraphLayout {
+            |(node, column): (&PipelineNode, &usize)| GraphSlot { node: Some(node.clone()), column: *column, row: 0 };
+        let mut plan = PipelineGraphLayout {
             slots: graph.nodes.iter().zip(&layers).map(slot).collect(),
             back_edges,
             omitted,
             columns: layers.iter().max().map_or(0, |last| last + 1),
-            ..GraphLayout::default()
+            ..PipelineGraphLayout::default()
         };
         for (from, to, line) in graph.edges {
             plan.lines.push(line);
             let line = plan.lines.len() - 1;
             let mut before = from;
             for column in layers[from] + 1..layers[to] {
-                plan.slots.push(NodeSlot { node: None, column, row: 0 });
+                plan.slots.push(GraphSlot { node: None, column, row: 0 });
                 let between = plan.slots.len() - 1;
-                plan.segments.push(EdgeSegment { from: before, to: between, line });
+                plan.segments.push(GraphEdgeSegment { from: before, to: between, line });
                 before = between;
             }
-            plan.segments.push(EdgeSegment { from: before, to, line });
+            plan.segments.push(GraphEdgeSegment { from: before, to, line });
         }
         plan.assign_rows();
         plan
@@ -277,7 +277,7 @@ impl GraphLayout {
     }
 
     /// The place of an item.
-    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&NodeSlot> {
+    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&GraphSlot> {
         self.slots.iter().find(|slot| slot.node.as_ref() == Some(node))
     }
 }
@@ -285,39 +285,39 @@ impl GraphLayout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::view::{Application, PipelineEdge, PipelineTopic};
+    use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineTopic};
     use std::sync::Arc;
 
-    fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> Pipelines {
+    fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> PipelineGraph {
         let edges = |topics: &[&str]| -> Vec<PipelineEdge> {
             topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
         };
-        let one = |(name, reads, writes): &(&str, &[&str], &[&str])| Application {
+        let one = |(name, reads, writes): &(&str, &[&str], &[&str])| PipelineApplication {
             name: Arc::from(*name),
             reads: edges(reads),
             writes: edges(writes),
-            ..Application::default()
+            ..PipelineApplication::default()
         };
         let mut names: Vec<&str> =
             applications.iter().flat_map(|(_, reads, writes)| reads.iter().chain(*writes)).copied().collect();
         names.sort_unstable();
         names.dedup();
         let topic = |name: &str| PipelineTopic { name: Arc::from(name), ..PipelineTopic::default() };
-        Pipelines {
+        PipelineGraph {
             applications: applications.iter().map(one).collect(),
             topics: names.into_iter().map(topic).collect(),
             bottleneck: None,
         }
     }
 
-    fn at(plan: &GraphLayout, name: &str) -> (usize, usize) {
+    fn at(plan: &PipelineGraphLayout, name: &str) -> (usize, usize) {
         let slot = plan.slots.iter().find(|slot| slot.node.as_ref().is_some_and(|node| **node.name() == *name));
         slot.map(|slot| (slot.column, slot.row)).unwrap_or_else(|| panic!("{name} has no place"))
     }
 
     #[test]
     fn data_flow_from_left_to_right_and_straight() {
-        let plan = GraphLayout::new(&pipelines(&[
+        let plan = PipelineGraphLayout::new(&pipelines(&[
             ("shop", &[], &["orders"]),
             ("enrich", &["orders"], &["big-orders"]),
             ("mail", &["big-orders"], &[]),
@@ -329,7 +329,7 @@ mod tests {
 
     #[test]
     fn nodes_and_passing_edges_never_share_a_slot() {
-        let plan = GraphLayout::new(&pipelines(&[
+        let plan = PipelineGraphLayout::new(&pipelines(&[
             ("a", &[], &["t1", "t2", "t3"]),
             ("b", &["t1", "t2"], &["t4"]),
             ("c", &["t4", "t1"], &["t5"]),
@@ -348,7 +348,7 @@ mod tests {
 
     #[test]
     fn back_edges_have_no_line() {
-        let plan = GraphLayout::new(&pipelines(&[
+        let plan = PipelineGraphLayout::new(&pipelines(&[
             ("a", &["t", "retry"], &["retry"]),
             ("b", &["x"], &["y"]),
             ("c", &["y"], &["x"]),
@@ -362,8 +362,8 @@ mod tests {
         let names: Vec<String> = (0..500).map(|number| format!("app-{number}")).collect();
         let many: Vec<(&str, &[&str], &[&str])> =
             names.iter().map(|name| (name.as_str(), &[][..], &["t"][..])).collect();
-        let plan = GraphLayout::new(&pipelines(&many));
+        let plan = PipelineGraphLayout::new(&pipelines(&many));
         assert_eq!(plan.omitted, 500 - NODES_MAX / 2);
-        assert_eq!(GraphLayout::new(&Pipelines::default()), GraphLayout::default());
+        assert_eq!(PipelineGraphLayout::new(&PipelineGraph::default()), PipelineGraphLayout::default());
     }
 }

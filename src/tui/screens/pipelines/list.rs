@@ -8,16 +8,16 @@
 //! ```
 //! Invariants: each item has one row, under the first one that it gets records from. Items without a row are counted.
 
-use super::layout::{GraphLayout, NodeSlot};
-use super::records::active_tap;
+use super::layout::{GraphSlot, PipelineGraphLayout};
+use super::records::active_sampling;
 use super::{PipelineNode, details, records};
-use crate::layout::FrameLayout;
+use crate::layout::ScreenLayout;
 use crate::list::{VisibleRange, visible_range};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::{Pen, truncate_middle};
-use crate::theme::{Background, ColorRole};
-use kafkarium_observer::view::{ClusterView, PipelineEdge, Pipelines};
+use crate::theme::{BackgroundRole, ColorRole};
+use kafkarium_observer::view::{ClusterView, PipelineEdge, PipelineGraph};
 use ratatui::layout::Rect;
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ const LAG_CELLS: u16 = 13;
 
 /// A row of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TreeRow {
+pub(super) struct PipelineTreeRow {
     pub node: PipelineNode,
     /// The item from which it gets its records here.
     pub from: Option<PipelineNode>,
@@ -37,8 +37,8 @@ pub(super) struct TreeRow {
 }
 
 /// The items after or before an item on its lines, by row.
-pub(super) fn neighbours(plan: &GraphLayout, node: &PipelineNode, forward: bool) -> Vec<PipelineNode> {
-    let is_it = |place: &NodeSlot| place.node.as_ref() == Some(node);
+pub(super) fn neighbours(plan: &PipelineGraphLayout, node: &PipelineNode, forward: bool) -> Vec<PipelineNode> {
+    let is_it = |slot: &GraphSlot| slot.node.as_ref() == Some(node);
     let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
     let mut found: BTreeSet<usize> = BTreeSet::new();
     while let Some(at) = open.pop() {
@@ -52,24 +52,24 @@ pub(super) fn neighbours(plan: &GraphLayout, node: &PipelineNode, forward: bool)
             }
         }
     }
-    let mut places: Vec<&NodeSlot> = found.iter().map(|place| &plan.slots[*place]).collect();
-    places.sort_by_key(|place| place.row);
-    places.into_iter().filter_map(|place| place.node.clone()).collect()
+    let mut slots: Vec<&GraphSlot> = found.iter().map(|slot| &plan.slots[*slot]).collect();
+    slots.sort_by_key(|slot| slot.row);
+    slots.into_iter().filter_map(|slot| slot.node.clone()).collect()
 }
 
 /// All items with a place, in the direction of the data.
-pub(super) fn rows(plan: &GraphLayout) -> Vec<TreeRow> {
-    let mut begins: Vec<&NodeSlot> = plan.slots.iter().filter(|place| place.node.is_some()).collect();
-    begins.sort_by_key(|place| (place.column, place.row));
-    let mut rows: Vec<TreeRow> = Vec::new();
-    for node in begins.into_iter().filter_map(|place| place.node.clone()) {
-        let mut open = vec![TreeRow { node, from: None, depth: 0 }];
+pub(super) fn rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
+    let mut begins: Vec<&GraphSlot> = plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
+    begins.sort_by_key(|slot| (slot.column, slot.row));
+    let mut rows: Vec<PipelineTreeRow> = Vec::new();
+    for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
+        let mut open = vec![PipelineTreeRow { node, from: None, depth: 0 }];
         while let Some(row) = open.pop() {
             if rows.iter().any(|known| known.node == row.node) {
                 continue;
             }
             let next = neighbours(plan, &row.node, true).into_iter().rev();
-            open.extend(next.map(|node| TreeRow { node, from: Some(row.node.clone()), depth: row.depth + 1 }));
+            open.extend(next.map(|node| PipelineTreeRow { node, from: Some(row.node.clone()), depth: row.depth + 1 }));
             rows.push(row);
         }
     }
@@ -77,7 +77,7 @@ pub(super) fn rows(plan: &GraphLayout) -> Vec<TreeRow> {
 }
 
 /// The visible part of the list: the details of the selected item need some rows.
-fn visible_rows(rows: &[TreeRow], selected: &PipelineNode, frame: FrameLayout) -> VisibleRange {
+fn visible_rows(rows: &[PipelineTreeRow], selected: &PipelineNode, frame: ScreenLayout) -> VisibleRange {
     let capacity = usize::from((frame.body.height * 3 / 5).max(frame.body.height.saturating_sub(9)));
     let at = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
     visible_range(0, at, capacity.max(1), rows.len())
@@ -85,9 +85,9 @@ fn visible_rows(rows: &[TreeRow], selected: &PipelineNode, frame: FrameLayout) -
 
 /// The item at a cell.
 pub(super) fn node_at(
-    plan: &GraphLayout,
+    plan: &PipelineGraphLayout,
     selected: &PipelineNode,
-    frame: FrameLayout,
+    frame: ScreenLayout,
     (_, y): (u16, u16),
 ) -> Option<PipelineNode> {
     let rows = rows(plan);
@@ -97,7 +97,7 @@ pub(super) fn node_at(
 }
 
 /// The traffic from one item to the next.
-fn edge_between<'a>(pipelines: &'a Pipelines, from: &PipelineNode, to: &PipelineNode) -> Option<&'a PipelineEdge> {
+fn edge_between<'a>(pipelines: &'a PipelineGraph, from: &PipelineNode, to: &PipelineNode) -> Option<&'a PipelineEdge> {
     let (application, topic, reads) = match (from, to) {
         (PipelineNode::Topic(topic), PipelineNode::Application(name)) => (name, topic, true),
         (PipelineNode::Application(name), PipelineNode::Topic(topic)) => (name, topic, false),
@@ -108,7 +108,7 @@ fn edge_between<'a>(pipelines: &'a Pipelines, from: &PipelineNode, to: &Pipeline
 }
 
 /// The traffic from the item above, or else the first that the row writes, and the most important fact about it.
-fn row_summary<'a>(pipelines: &'a Pipelines, row: &TreeRow) -> (Option<&'a PipelineEdge>, String) {
+fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Option<&'a PipelineEdge>, String) {
     let short = details::node_summary(pipelines, &row.node);
     if let Some(from) = &row.from {
         return (edge_between(pipelines, from, &row.node), short);
@@ -122,19 +122,19 @@ fn row_summary<'a>(pipelines: &'a Pipelines, row: &TreeRow) -> (Option<&'a Pipel
 }
 
 /// Draws the list, and the details of the selected item.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selected: &PipelineNode, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selected: &PipelineNode, frame: ScreenLayout) {
     let theme = pen.theme;
     let Some(pipelines) = view.pipelines.as_deref() else { return };
-    let rows = rows(&GraphLayout::new(pipelines));
+    let rows = rows(&PipelineGraphLayout::new(pipelines));
     let shown = visible_rows(&rows, selected, frame);
     let area = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let mut y = area.y;
     for row in rows.iter().skip(shown.first).take(shown.count) {
         let is_selected = row.node == *selected;
         if is_selected {
-            pen.draw_selection(area, area.x, y, Background::Selection);
+            pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
         }
-        let (glyph, role) = details::node_mark(pipelines, &row.node);
+        let (glyph, role) = details::node_glyph(pipelines, &row.node);
         let x = area.x + 1 + 2 * row.depth.min(6);
         pen.text(x, y, 1, glyph, theme.bold(role));
         let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
@@ -159,13 +159,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
         pen.text(at, y, area.right().saturating_sub(at), &text, theme.fg(ColorRole::Dim));
         y += 1;
     }
-    pen.more_line(area.x + 1, y, area.width, shown.below);
+    pen.draw_more_line(area.x + 1, y, area.width, shown.below);
     y += u16::from(shown.below > 0);
     let below = Rect { y, height: area.bottom().saturating_sub(y), ..area };
     if below.height > 1 {
         pen.draw_heading(below, below.y, selected.name().to_string(), &[]);
         let inside = Rect { y: below.y + 1, height: below.height - 1, ..below };
-        match active_tap(model, selected) {
+        match active_sampling(model, selected) {
             Some((tapping, name)) => records::draw(pen, view, tapping, name, inside),
             None => details::draw(pen, view, pipelines, selected, inside),
         }

@@ -12,24 +12,24 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{PipelineNode, PipelinesScreen, TapRequest, TapState};
+pub use state::{PipelineNode, PipelinesScreen, RecordSampling, SampleRequest};
 
 pub(crate) use update::{on_records, request_records};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
+use crate::keymap::{ScreenKeymap, key};
+use crate::layout::TimelineHeight;
 
 /// How many samples the histories have: as many cells as a box shows.
 const SAMPLES: usize = 16;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Pipelines screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
     tab: key("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Less,
+    timeline_height: TimelineHeight::Less,
     request: |_, want| want.pipelines = Some(SAMPLES),
     on_cluster_change: |model| model.pipelines = PipelinesScreen::default(),
     on_key: update::on_key,

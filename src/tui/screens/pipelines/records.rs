@@ -5,13 +5,13 @@
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
 use super::PipelineNode;
-use super::state::TapState;
+use super::state::RecordSampling;
 use crate::model::Model;
 use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
 use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
-use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
+use kafkarium_observer::pipelines::record_pairs::{InputOutputPair, InputOutputSample, SampledRecord};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 use serde_json::Value;
@@ -22,8 +22,8 @@ const KEY_CELLS: u16 = 14;
 const NO_RECORD: &str = "–";
 
 /// The topics that are read and written, for the title.
-pub(super) fn format_topics(tapping: &TapState, name: &str) -> String {
-    match tapping.result_for(name) {
+pub(super) fn format_topics(sampling: &RecordSampling, name: &str) -> String {
+    match sampling.result_for(name) {
         Some(Ok(tap)) if !tap.reads.is_empty() && !tap.writes.is_empty() => {
             format!("{} ► {}", tap.reads.join(", "), tap.writes.join(", "))
         }
@@ -33,9 +33,9 @@ pub(super) fn format_topics(tapping: &TapState, name: &str) -> String {
 }
 
 /// Draws them, the newest first.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, tapping: &TapState, name: &str, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampling, name: &str, area: Rect) {
     let theme = pen.theme;
-    let tap = match tapping.result_for(name) {
+    let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
         Some(Err(reason)) => return draw_message(pen, reason, ColorRole::Lag, area),
         None => return draw_message(pen, "Its last records are being read.", ColorRole::Dim, area),
@@ -55,10 +55,11 @@ fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     pen.paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
-fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &RecordSample, area: Rect) {
+fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, area: Rect) {
     let theme = pen.theme;
-    let one_of = |passage: &RecordPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
-    let time_and_key = |passage: &RecordPair| {
+    let one_of =
+        |passage: &InputOutputPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
+    let time_and_key = |passage: &InputOutputPair| {
         let record = one_of(passage);
         // The records are recent, so hours and minutes are known.
         let time = format_timestamp(view, record.timestamp).rsplit(':').next().unwrap_or_default().to_owned();
@@ -149,9 +150,12 @@ fn format_value(value: Option<&str>) -> String {
 }
 
 /// The application whose records are shown, if any. The past has none.
-pub(super) fn active_tap<'a>(model: &'a Model, selected: &'a PipelineNode) -> Option<(&'a TapState, &'a str)> {
+pub(super) fn active_sampling<'a>(
+    model: &'a Model,
+    selected: &'a PipelineNode,
+) -> Option<(&'a RecordSampling, &'a str)> {
     let PipelineNode::Application(name) = selected else { return None };
-    model.pipelines.tap_state.as_ref().filter(|_| model.past.is_none()).map(|tapping| (tapping, &**name))
+    model.pipelines.sampling.as_ref().filter(|_| model.past.is_none()).map(|sampling| (sampling, &**name))
 }
 
 #[cfg(test)]

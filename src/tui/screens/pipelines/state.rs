@@ -2,8 +2,8 @@
 
 use crate::list::ListState;
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::RecordSample;
-use kafkarium_observer::view::{Application, Pipelines};
+use kafkarium_observer::pipelines::record_pairs::InputOutputSample;
+use kafkarium_observer::view::{PipelineApplication, PipelineGraph};
 use std::sync::Arc;
 
 /// A selectable item.
@@ -25,26 +25,26 @@ impl PipelineNode {
 /// The state of the Pipelines screen: the selected node, the search, and the records of an application.
 #[derive(Debug, Clone, Default)]
 pub struct PipelinesScreen {
-    /// The user's selection; the present one is [`PipelinesScreen::selected`].
+    /// The user's selection; the present one is [`PipelinesScreen::selected_node`].
     pub chosen: Option<PipelineNode>,
     /// The search, while the user types it.
     pub search: ListState<()>,
     /// Records of the selected application, if they are shown.
-    pub tap_state: Option<TapState>,
+    pub sampling: Option<RecordSampling>,
 }
 
 /// Records before and after an application, requested repeatedly.
 #[derive(Debug, Clone, Default)]
-pub struct TapState {
+pub struct RecordSampling {
     /// The last request.
-    pub request: Option<TapRequest>,
+    pub request: Option<SampleRequest>,
     /// The application of the last response, and the records or the error.
-    response: Option<(Arc<str>, Result<RecordSample, String>)>,
+    response: Option<(Arc<str>, Result<InputOutputSample, String>)>,
 }
 
 /// A request for records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TapRequest {
+pub struct SampleRequest {
     /// The application.
     pub name: Arc<str>,
     /// When it was sent, in real time.
@@ -55,9 +55,9 @@ pub struct TapRequest {
     pub has_response: bool,
 }
 
-impl TapState {
+impl RecordSampling {
     /// The last response for an application.
-    pub fn result_for(&self, name: &str) -> Option<&Result<RecordSample, String>> {
+    pub fn result_for(&self, name: &str) -> Option<&Result<InputOutputSample, String>> {
         self.response.as_ref().filter(|(of, _)| **of == *name).map(|(_, result)| result)
     }
 
@@ -75,14 +75,14 @@ impl TapState {
 
 impl PipelinesScreen {
     /// The selected item: that of the user if it exists, else the bottleneck, else the first application.
-    pub fn selected(&self, pipelines: &Pipelines) -> Option<PipelineNode> {
+    pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<PipelineNode> {
         let is_there = |node: &&PipelineNode| match node {
             PipelineNode::Application(name) => pipelines.application(name).is_some(),
             PipelineNode::Topic(name) => pipelines.topics.iter().any(|topic| topic.name == *name),
         };
         let slow = pipelines.bottleneck.as_ref().map(|slow| &slow.application);
         // An application with only topics of its own has no place in the graph.
-        let is_tied = |one: &&Application| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
+        let is_tied = |one: &&PipelineApplication| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
         let first = || slow.or_else(|| pipelines.applications.iter().find(is_tied).map(|one| &one.name));
         self.chosen.as_ref().filter(is_there).cloned().or_else(|| first().cloned().map(PipelineNode::Application))
     }

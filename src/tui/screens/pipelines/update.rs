@@ -2,26 +2,26 @@
 //!
 //! Invariant: the selection is a name, because the layout can change with every view.
 
-use super::canvas::BoxGrid;
-use super::layout::{GraphLayout, NodeSlot};
-use super::{PipelineNode, TapRequest, TapState, list, view};
+use super::canvas::GraphNodeGrid;
+use super::layout::{GraphSlot, PipelineGraphLayout};
+use super::{PipelineNode, RecordSampling, SampleRequest, list, view};
 use crate::input::KeyEvent;
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, FilterPrompt, Screen, records};
+use crate::screens::{FilterPrompt, MouseClick, Screen, records};
 use crate::search::matches_search;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 
 /// A key of movement: along the lines, and up and down in a column.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let shown = Arc::clone(&model.view);
     let Some(pipelines) = shown.pipelines.as_deref() else { return Vec::new() };
-    let plan = GraphLayout::new(pipelines);
-    let Some(selected) = model.pipelines.selected(pipelines) else { return Vec::new() };
-    let is_list = model.frame().is_some_and(view::is_list);
+    let plan = PipelineGraphLayout::new(pipelines);
+    let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
+    let is_list = model.layout().is_some_and(view::uses_list_layout);
     if let Some(next) = if is_list { next_row(&plan, &selected, to) } else { next_node(&plan, &selected, to) } {
         model.pipelines.chosen = Some(next);
     }
@@ -29,30 +29,30 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
 }
 
 /// The target of a movement in the list, where data flows from top to bottom.
-fn next_row(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Option<PipelineNode> {
+fn next_row(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
     let rows = list::rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
     match to {
-        ListMove::Left => rows[at].from.clone(),
-        ListMove::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
+        SelectionMove::Left => rows[at].from.clone(),
+        SelectionMove::Right => rows.iter().find(|row| row.from.as_ref() == Some(selected)).map(|row| row.node.clone()),
         _ => rows.get(to.apply(at, rows.len(), 5)).map(|row| row.node.clone()),
     }
 }
 
 /// The target of a movement.
-fn next_node(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Option<PipelineNode> {
+fn next_node(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
     let here = plan.slot_of(selected)?;
-    let nodes = || plan.slots.iter().filter(|place| place.node.is_some());
+    let nodes = || plan.slots.iter().filter(|slot| slot.node.is_some());
     let found = match to {
-        ListMove::Left | ListMove::Right => {
-            let tied = list::neighbours(plan, selected, to == ListMove::Right);
-            let places = tied.iter().filter_map(|node| plan.slot_of(node));
-            places.min_by_key(|place| place.row.abs_diff(here.row))
+        SelectionMove::Left | SelectionMove::Right => {
+            let tied = list::neighbours(plan, selected, to == SelectionMove::Right);
+            let slots = tied.iter().filter_map(|node| plan.slot_of(node));
+            slots.min_by_key(|slot| slot.row.abs_diff(here.row))
         }
         _ => {
-            let mut column: Vec<&NodeSlot> = nodes().filter(|place| place.column == here.column).collect();
-            column.sort_by_key(|place| place.row);
-            let at = column.iter().position(|place| place.row == here.row)?;
+            let mut column: Vec<&GraphSlot> = nodes().filter(|slot| slot.column == here.column).collect();
+            column.sort_by_key(|slot| slot.row);
+            let at = column.iter().position(|slot| slot.row == here.row)?;
             column.get(to.apply(at, column.len(), 5)).copied()
         }
     };
@@ -60,11 +60,11 @@ fn next_node(plan: &GraphLayout, selected: &PipelineNode, to: ListMove) -> Optio
 }
 
 fn selected_node(model: &Model) -> Option<PipelineNode> {
-    model.pipelines.selected(model.view.pipelines.as_deref()?)
+    model.pipelines.selected_node(model.view.pipelines.as_deref()?)
 }
 
 /// The group of the selected application, if it has one.
-fn group_of(model: &Model, name: &str) -> Option<Arc<str>> {
+fn application_group(model: &Model, name: &str) -> Option<Arc<str>> {
     model.view.pipelines.as_ref()?.application(name)?.groups.first().cloned()
 }
 
@@ -72,7 +72,7 @@ fn group_of(model: &Model, name: &str) -> Option<Arc<str>> {
 pub(super) fn open_hint(model: &Model) -> &'static str {
     match selected_node(model) {
         Some(PipelineNode::Topic(_)) => "topic",
-        Some(PipelineNode::Application(name)) if group_of(model, &name).is_some() => "group",
+        Some(PipelineNode::Application(name)) if application_group(model, &name).is_some() => "group",
         _ => "",
     }
 }
@@ -90,7 +90,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             model.screen = Screen::Topics;
         }
         Some(PipelineNode::Application(name)) => {
-            if let Some(group) = group_of(model, &name) {
+            if let Some(group) = application_group(model, &name) {
                 model.groups.list.jump_to(group);
                 model.screen = Screen::Groups;
             }
@@ -108,20 +108,20 @@ pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// What `t` does, in a word.
-pub(super) fn tap_hint(model: &Model) -> &'static str {
+pub(super) fn sampling_hint(model: &Model) -> &'static str {
     match selected_node(model) {
-        Some(PipelineNode::Application(_)) if model.pipelines.tap_state.is_some() => "rates",
+        Some(PipelineNode::Application(_)) if model.pipelines.sampling.is_some() => "rates",
         Some(PipelineNode::Application(_)) => "records",
         _ => "",
     }
 }
 
 /// Shows records before and after the selected application, or its traffic again.
-pub(super) fn toggle_tap(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_sampling(model: &mut Model) -> Vec<Cmd> {
     // The bottleneck may be another application when the records arrive.
     model.pipelines.chosen = selected_node(model);
-    model.pipelines.tap_state = match model.pipelines.tap_state {
-        None => Some(TapState::default()),
+    model.pipelines.sampling = match model.pipelines.sampling {
+        None => Some(RecordSampling::default()),
         Some(_) => None,
     };
     request_records(model)
@@ -137,14 +137,14 @@ const RECORDS: usize = 60;
 
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
 pub(crate) fn request_records(model: &mut Model) -> Vec<Cmd> {
-    if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.tap_state.is_none() {
+    if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.sampling.is_none() {
         return Vec::new();
     }
     let Some(PipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
     let (now_ms, cluster_ms) = (model.now_ms, model.view.at_ms);
     let interval_ms = if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
-    let Some(tapping) = &mut model.pipelines.tap_state else { return Vec::new() };
-    let is_due = tapping.request.as_ref().is_none_or(|request| {
+    let Some(sampling) = &mut model.pipelines.sampling else { return Vec::new() };
+    let is_due = sampling.request.as_ref().is_none_or(|request| {
         let since_ms = now_ms.saturating_sub(request.at_ms);
         let may_be_newer = since_ms >= interval_ms && request.cluster_ms != cluster_ms;
         if request.has_response { request.name != name || may_be_newer } else { since_ms >= REQUEST_TIMEOUT_MS }
@@ -158,14 +158,14 @@ pub(crate) fn request_records(model: &mut Model) -> Vec<Cmd> {
         ..kafkarium_command::PipelineRecordsArgs::default()
     };
     let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
-    tapping.request = Some(TapRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
+    sampling.request = Some(SampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
     vec![Cmd::Query(line)]
 }
 
-/// The answer to [`Cmd::Query`].
+/// Handles the response to [`Cmd::Query`].
 pub(crate) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
-    if let Some(tapping) = &mut model.pipelines.tap_state {
-        tapping.on_response(reply);
+    if let Some(sampling) = &mut model.pipelines.sampling {
+        sampling.on_response(reply);
     }
     // The user may have selected another application meanwhile.
     request_records(model)
@@ -173,7 +173,7 @@ pub(crate) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
 
 /// Starts the search for an application or a topic.
 pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
-    model.pipelines.search.open_filter();
+    model.pipelines.search.start_filter_input();
     Vec::new()
 }
 
@@ -195,20 +195,20 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 fn search_matches(model: &Model) -> Vec<PipelineNode> {
     let filter = model.pipelines.search.active_filter().trim();
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
-    let nodes = list::rows(&GraphLayout::new(pipelines)).into_iter().map(|row| row.node);
+    let nodes = list::rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let shown = Arc::clone(&model.view);
     let pipelines = shown.pipelines.as_deref()?;
-    let plan = GraphLayout::new(pipelines);
-    let selected = model.pipelines.selected(pipelines);
-    let found = if view::is_list(frame) {
+    let plan = PipelineGraphLayout::new(pipelines);
+    let selected = model.pipelines.selected_node(pipelines);
+    let found = if view::uses_list_layout(frame) {
         list::node_at(&plan, selected.as_ref()?, frame, click.at)
     } else {
-        BoxGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
+        GraphNodeGrid::new(&plan, view::graph_area(frame), selected.as_ref()).node_at(&plan, click.at)
     };
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })

@@ -8,28 +8,28 @@
 //! ```
 //! Not here: the positions of boxes (`layout`) and the lines (`canvas`).
 
-use super::canvas::{self, BoxGrid};
-use super::layout::GraphLayout;
-use super::records::active_tap;
+use super::canvas::{self, GraphNodeGrid};
+use super::layout::PipelineGraphLayout;
+use super::records::active_sampling;
 use super::{PipelineNode, details, list, records};
 use crate::glyphs;
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::{mark, sparkline};
-use kafkarium_observer::view::{ClusterView, Pipelines};
+use kafkarium_observer::view::{ClusterView, PipelineGraph};
 use ratatui::layout::Rect;
 
 /// Whether there is only room for a list.
-pub(super) fn is_list(frame: FrameLayout) -> bool {
-    frame.width == WidthClass::Narrow || frame.height == HeightClass::Short
+pub(super) fn uses_list_layout(frame: ScreenLayout) -> bool {
+    frame.width == WidthBreakpoint::Narrow || frame.height == HeightBreakpoint::Short
 }
 
 /// The graph's panel with its border, and the two below it.
-fn panels(frame: FrameLayout) -> (Rect, Rect, Rect) {
+fn panels(frame: ScreenLayout) -> (Rect, Rect, Rect) {
     let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
-    let below = if frame.height == HeightClass::Tall { 10 } else { 8 };
+    let below = if frame.height == HeightBreakpoint::Tall { 10 } else { 8 };
     let graph = Rect { height: body.height.saturating_sub(below), ..body };
     let left = Rect { y: graph.bottom(), height: below.min(body.height), width: body.width * 9 / 20, ..body };
     let right = Rect { x: left.right() + 1, width: body.width.saturating_sub(left.width + 1), ..left };
@@ -37,7 +37,7 @@ fn panels(frame: FrameLayout) -> (Rect, Rect, Rect) {
 }
 
 /// The area of the graph.
-pub(super) fn graph_area(frame: FrameLayout) -> Rect {
+pub(super) fn graph_area(frame: ScreenLayout) -> Rect {
     let panel = panels(frame).0;
     Rect {
         x: panel.x + 2,
@@ -48,38 +48,41 @@ pub(super) fn graph_area(frame: FrameLayout) -> Rect {
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(pipelines) = view.pipelines.as_deref() else { return };
-    let Some(selected) = model.pipelines.selected(pipelines) else { return draw_empty_state(pen, view, frame.body) };
-    if is_list(frame) {
+    let Some(selected) = model.pipelines.selected_node(pipelines) else {
+        return draw_empty_state(pen, view, frame.body);
+    };
+    if uses_list_layout(frame) {
         return list::draw(pen, model, view, &selected, frame);
     }
     let theme = pen.theme;
-    let plan = GraphLayout::new(pipelines);
-    let grid = BoxGrid::new(&plan, graph_area(frame), Some(&selected));
+    let plan = PipelineGraphLayout::new(pipelines);
+    let grid = GraphNodeGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panels(frame);
-    pen.draw_pane(panel, "Producers and consumers", &hidden_summary(pen, &plan, &grid), true);
+    pen.draw_pane(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
-    for place in &plan.slots {
-        if let (Some(node), Some(cells)) = (&place.node, grid.box_area(place)) {
+    for slot in &plan.slots {
+        if let (Some(node), Some(cells)) = (&slot.node, grid.box_area(slot)) {
             draw_node(pen, pipelines, &plan, node, cells, *node == selected);
         }
     }
-    let facts = [styled(details::node_kind(pipelines, &selected), theme.fg(ColorRole::Dim))];
-    let inside = pen.draw_pane(left, selected.name(), &facts, false);
+    let details = [styled(details::node_kind(pipelines, &selected), theme.fg(ColorRole::Dim))];
+    let inside = pen.draw_pane(left, selected.name(), &details, false);
     details::draw(pen, view, pipelines, &selected, inside);
-    if let Some((tapping, name)) = active_tap(model, &selected) {
-        let (topics, available) = (records::format_topics(tapping, name), right.width.saturating_sub(width(name) + 24));
-        let facts = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
-        let inside = pen.draw_pane(right, &format!("Records passing {name}"), &facts, false);
-        return records::draw(pen, view, tapping, name, inside);
+    if let Some((sampling, name)) = active_sampling(model, &selected) {
+        let (topics, available) =
+            (records::format_topics(sampling, name), right.width.saturating_sub(width(name) + 24));
+        let details = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
+        let inside = pen.draw_pane(right, &format!("Records passing {name}"), &details, false);
+        return records::draw(pen, view, sampling, name, inside);
     }
     let inside = pen.draw_pane(right, "What passes", &[], false);
     details::draw_traffic(pen, pipelines, &selected, inside);
 }
 
 /// The items that are not visible.
-fn hidden_summary(pen: &Pen<'_>, plan: &GraphLayout, grid: &BoxGrid) -> Vec<StyledText<'static>> {
+fn hidden_nodes_summary(pen: &Pen<'_>, plan: &PipelineGraphLayout, grid: &GraphNodeGrid) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut notes = Vec::new();
     let after = plan.columns.saturating_sub(grid.first_column + grid.columns);
@@ -98,14 +101,14 @@ fn hidden_summary(pen: &Pen<'_>, plan: &GraphLayout, grid: &BoxGrid) -> Vec<Styl
 /// Draws the box of an application or a topic.
 fn draw_node(
     pen: &mut Pen<'_>,
-    pipelines: &Pipelines,
-    plan: &GraphLayout,
+    pipelines: &PipelineGraph,
+    plan: &PipelineGraphLayout,
     node: &PipelineNode,
     cells: Rect,
     is_selected: bool,
 ) {
     let theme = pen.theme;
-    let (glyph, role) = details::node_mark(pipelines, node);
+    let (glyph, role) = details::node_glyph(pipelines, node);
     let is_slow =
         pipelines.bottleneck.as_ref().is_some_and(|slow| *node == PipelineNode::Application(slow.application.clone()));
     let border = theme.fg(if is_selected { ColorRole::Focus } else { ColorRole::Line });
@@ -162,7 +165,7 @@ fn draw_node(
     }
 }
 
-fn is_application_node(pipelines: &Pipelines, application: usize, node: &PipelineNode) -> bool {
+fn is_application_node(pipelines: &PipelineGraph, application: usize, node: &PipelineNode) -> bool {
     pipelines.applications.get(application).is_some_and(|one| *node == PipelineNode::Application(one.name.clone()))
 }
 
@@ -176,6 +179,6 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         (false, false) => ["No client has written or read in the last minute.", ""],
     };
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {
-        pen.centred(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
+        pen.text_centered(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
     }
 }

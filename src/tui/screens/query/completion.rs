@@ -59,48 +59,48 @@ const DEPTH_MAX: usize = 8;
 
 /// The known names of fields, by the path of their object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct KnownFields {
+pub struct JsonFieldIndex {
     by_path: BTreeMap<Vec<String>, BTreeSet<String>>,
     count: usize,
 }
 
-impl KnownFields {
+impl JsonFieldIndex {
     /// Finds the fields of a record.
     pub fn add_record(&mut self, record: &DisplayRecord) {
         for (column, text) in [("key", &record.key), ("value", &record.value)] {
             let json = text.as_deref().filter(|text| text.starts_with(['{', '[']));
             if let Some(json) = json.and_then(|text| serde_json::from_str(text).ok()) {
-                self.walk(&json, vec![column.to_owned()]);
+                self.collect_fields(&json, vec![column.to_owned()]);
             }
         }
         for (name, _) in &record.headers {
-            self.add(vec!["headers".to_owned()], name);
+            self.add_field(vec!["headers".to_owned()], name);
         }
     }
 
-    fn walk(&mut self, json: &Value, path: Vec<String>) {
+    fn collect_fields(&mut self, json: &Value, path: Vec<String>) {
         let below = |step: &str| path.iter().cloned().chain([step.to_owned()]).collect::<Vec<_>>();
         match json {
             _ if path.len() > DEPTH_MAX => {}
             Value::Object(fields) => {
                 for (name, value) in fields {
-                    self.add(path.clone(), name);
-                    self.walk(value, below(name));
+                    self.add_field(path.clone(), name);
+                    self.collect_fields(value, below(name));
                 }
             }
             // The first item stands for all.
-            Value::Array(items) => items.iter().take(1).for_each(|item| self.walk(item, below("0"))),
+            Value::Array(items) => items.iter().take(1).for_each(|item| self.collect_fields(item, below("0"))),
             _ => {}
         }
     }
 
-    fn add(&mut self, path: Vec<String>, name: &str) {
+    fn add_field(&mut self, path: Vec<String>, name: &str) {
         if self.count < FIELDS_MAX && self.by_path.entry(path).or_default().insert(name.to_owned()) {
             self.count += 1;
         }
     }
 
-    fn at_path(&self, path: &[String]) -> Vec<&str> {
+    fn fields_at(&self, path: &[String]) -> Vec<&str> {
         let known = self.by_path.get(path).into_iter().flatten();
         known.map(String::as_str).collect()
     }
@@ -108,14 +108,14 @@ impl KnownFields {
 
 /// Suggestions, and the position from which they replace the text before the cursor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Suggestions {
+pub struct SqlSuggestions {
     /// A place in the text, in characters.
     pub from: usize,
     pub items: Vec<String>,
 }
 
 /// The suggestions for the end of a text, which is the part before the cursor.
-pub fn suggest(before: &str, topics: &[Arc<str>], fields: &KnownFields) -> Suggestions {
+pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldIndex) -> SqlSuggestions {
     let from = |rest: &str| before.chars().count() - rest.chars().count();
     let matching = |typed: &str, items: &mut dyn Iterator<Item = String>| -> Vec<String> {
         let typed = typed.to_lowercase();
@@ -128,31 +128,31 @@ pub fn suggest(before: &str, topics: &[Arc<str>], fields: &KnownFields) -> Sugge
         let items = if head.ends_with("ago(") {
             matching(typed, &mut AGO_SPANS.iter().map(|ago| format!("{ago}')")))
         } else {
-            let known = json_path_before(head).map(|path| fields.at_path(&path)).unwrap_or_default();
+            let known = json_path_before(head).map(|path| fields.fields_at(&path)).unwrap_or_default();
             matching(typed, &mut known.into_iter().map(|name| format!("{}'", name.replace('\'', "''"))))
         };
-        return Suggestions { from: from(typed), items };
+        return SqlSuggestions { from: from(typed), items };
     }
     let is_of_word = |character: char| character.is_alphanumeric() || ['_', '.', '-', '"'].contains(&character);
     let typed = &before[before.trim_end_matches(is_of_word).len()..];
     let head = before[..before.len() - typed.len()].trim_end();
     if let Some(path) = json_path_before(before.trim_end()) {
-        let known = fields.at_path(&path).into_iter().map(|name| format!("'{}'", name.replace('\'', "''")));
-        return Suggestions { from: before.chars().count(), items: known.take(SUGGESTIONS_MAX).collect() };
+        let known = fields.fields_at(&path).into_iter().map(|name| format!("'{}'", name.replace('\'', "''")));
+        return SqlSuggestions { from: before.chars().count(), items: known.take(SUGGESTIONS_MAX).collect() };
     }
     let last = head.rsplit(|character: char| !character.is_alphanumeric()).next().unwrap_or_default().to_lowercase();
     if ["from", "join"].contains(&&*last) && !head.is_empty() && head.len() < before.len() - typed.len() {
         let names = topics.iter().map(|name| quote_table_name(name)).chain(CLUSTER_TABLES.map(str::to_owned));
-        return Suggestions { from: from(typed), items: matching(typed.trim_matches('"'), &mut names.into_iter()) };
+        return SqlSuggestions { from: from(typed), items: matching(typed.trim_matches('"'), &mut names.into_iter()) };
     }
     if typed.is_empty() {
-        return Suggestions { from: before.chars().count(), items: Vec::new() };
+        return SqlSuggestions { from: before.chars().count(), items: Vec::new() };
     }
     let items = COLUMNS.iter().chain(&KEYWORDS).chain(&FUNCTIONS).map(|word| (*word).to_owned());
     let mut items = matching(typed, &mut items.into_iter());
     // A complete word needs no suggestion.
     items.retain(|word| word != typed);
-    Suggestions { from: from(typed), items }
+    SqlSuggestions { from: from(typed), items }
 }
 
 /// A topic's name in SQL.
@@ -215,14 +215,14 @@ mod tests {
     use super::*;
 
     fn suggested(before: &str) -> (usize, Vec<String>) {
-        let mut fields = KnownFields::default();
+        let mut fields = JsonFieldIndex::default();
         fields.add_record(&DisplayRecord {
             value: Some(r#"{"city":"Bern","items":[{"sku":1,"it's":2}],"customer":{"name":"x"}}"#.to_owned()),
             headers: vec![("trace".to_owned(), "1".to_owned())],
             ..DisplayRecord::default()
         });
         let topics = ["orders", "orders-dlq", "payments"].map(Arc::from);
-        let Suggestions { from, items } = suggest(before, &topics, &fields);
+        let SqlSuggestions { from, items } = suggest(before, &topics, &fields);
         (from, items)
     }
 

@@ -8,12 +8,12 @@ use crate::model::Model;
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only("j k ↓ ↑", "row").hint(3, "j k", |_| "row"),
     help_only("h l ← →", "column"),
-    key("e ↵", "edit the query", update::edit).hint(1, "e", |_| "edit"),
-    key("/", "edit the query", update::edit).overriding(),
+    key("e ↵", "edit the query", update::focus_editor).hint(1, "e", |_| "edit"),
+    key("/", "edit the query", update::focus_editor).overrides_global(),
     key("v", "table, chart", update::toggle_chart).hint(2, "v", chart_hint),
     key("s", "save the query", update::prompt_save).hint(4, "s", |_| "save"),
-    key("o", "open a saved query", update::list_saved).hint(5, "o", |_| "open"),
-    key("y", "copy the result, for a spreadsheet", update::copy_result).overriding().hint(6, "y", |_| "copy"),
+    key("o", "open a saved query", update::request_saved_queries).hint(5, "o", |_| "open"),
+    key("y", "copy the result, for a spreadsheet", update::copy_result).overrides_global().hint(6, "y", |_| "copy"),
     pause_hint_at(7),
     key("Esc", "", update::go_back).hint(8, "Esc", |_| "topics"),
 ];

@@ -7,18 +7,18 @@ mod state;
 mod update;
 mod view;
 
-pub use state::QueryScreen;
+pub use state::SqlScreen;
 
 pub(crate) use update::{open, open_and_run, open_saved_menu, run_saved};
 
 use super::ScreenSpec;
-use crate::keymap::KeyTable;
+use crate::keymap::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "SQL",
     tab: super::Screen::Topics.spec().tab,
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     on_cluster_change: |model| model.query = None,
     on_key: update::on_key,

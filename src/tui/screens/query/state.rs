@@ -1,17 +1,17 @@
 //! The state of the SQL editor: the text, the last query, and its result.
 
-use super::completion::{KnownFields, Suggestions, suggest};
+use super::completion::{JsonFieldIndex, SqlSuggestions, suggest};
 use crate::list::ListState;
-use kafkarium_observer::view::{SqlResult, SqlState, TailBatch};
+use kafkarium_observer::view::{SqlQueryState, SqlResult, TailBatch};
 use std::sync::Arc;
 use tui_input::Input;
 
-/// The number of records in which fields are looked for.
+/// The number of records that are searched for fields.
 const FIELD_SAMPLE_SIZE: usize = 100;
 
 /// The state of the SQL editor: the text, the last query with its result, and the data for suggestions.
 #[derive(Debug, Clone, Default)]
-pub struct QueryScreen {
+pub struct SqlScreen {
     /// The topic of the first query.
     pub topic: Arc<str>,
     /// The query in the editor.
@@ -23,7 +23,7 @@ pub struct QueryScreen {
     /// The last query that ran.
     pub last_sql: String,
     /// How far that query is.
-    pub state: SqlState,
+    pub state: SqlQueryState,
     /// The result is shown as a chart.
     pub is_chart: bool,
     pub rows: ListState<()>,
@@ -32,14 +32,14 @@ pub struct QueryScreen {
     /// Topics whose names match the typed text.
     pub topics: Vec<Arc<str>>,
     /// The known fields.
-    pub fields: KnownFields,
+    pub fields: JsonFieldIndex,
     sampled: usize,
 }
 
-impl QueryScreen {
+impl SqlScreen {
     /// A new query in the editor.
-    pub fn new(topic: &str, sql: String) -> QueryScreen {
-        QueryScreen { topic: Arc::from(topic), input: Input::new(sql), is_typing: true, ..QueryScreen::default() }
+    pub fn new(topic: &str, sql: String) -> SqlScreen {
+        SqlScreen { topic: Arc::from(topic), input: Input::new(sql), is_typing: true, ..SqlScreen::default() }
     }
 
     /// How many records are still needed to find fields.
@@ -54,14 +54,14 @@ impl QueryScreen {
     }
 
     /// The text before the cursor.
-    pub fn before_cursor(&self) -> &str {
+    pub fn text_before_cursor(&self) -> &str {
         let (text, cursor) = (self.input.value(), self.input.cursor());
         text.char_indices().nth(cursor).map_or(text, |(at, _)| &text[..at])
     }
 
     /// The suggestions at the cursor.
-    pub fn suggestions(&self) -> Suggestions {
-        suggest(self.before_cursor(), &self.topics, &self.fields)
+    pub fn suggestions(&self) -> SqlSuggestions {
+        suggest(self.text_before_cursor(), &self.topics, &self.fields)
     }
 
     /// The result, if there is one with columns.

@@ -2,19 +2,19 @@
 //!
 //! Invariant: a query runs only with `↵`; `Esc` keeps the last one.
 
-use super::completion::{Suggestions, quote_table_name};
-use super::state::QueryScreen;
+use super::completion::{SqlSuggestions, quote_table_name};
+use super::state::SqlScreen;
 use super::view::rows_in_view;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::menu::MenuItem;
-use crate::screens::{Click, Screen};
+use crate::screens::{MouseClick, Screen};
 use crate::text_input::{edit_input, insert_text};
-use crate::update::{changes, dismiss, refuse, time};
-use kafkarium_observer::view::{ReadRequest, TailStart};
+use crate::update::{changes, dismiss_notices, refuse, time};
+use kafkarium_observer::view::{TailStart, TopicReadRequest};
 use tui_input::Input;
 
 /// The records of each partition that show the fields.
@@ -51,9 +51,12 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
         return refuse(model, "SQL does not work on this cluster: no client can connect to it.");
     }
     model.screen = Screen::Topics;
-    model.query = Some(QueryScreen::new(topic, sql));
-    let fields =
-        ReadRequest { topic: topic.to_owned(), from: TailStart::Last(SAMPLE_PER_PARTITION), ..ReadRequest::default() };
+    model.query = Some(SqlScreen::new(topic, sql));
+    let fields = TopicReadRequest {
+        topic: topic.to_owned(),
+        from: TailStart::Last(SAMPLE_PER_PARTITION),
+        ..TopicReadRequest::default()
+    };
     let mut cmds = vec![Cmd::RequestTopics(String::new())];
     cmds.extend((!topic.is_empty()).then_some(Cmd::Read(fields)));
     cmds
@@ -74,7 +77,7 @@ fn run_query(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Edits the query.
-pub(super) fn edit(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn focus_editor(model: &mut Model) -> Vec<Cmd> {
     if !time::reject_read_in_past(model)
         && let Some(query) = &mut model.query
     {
@@ -91,7 +94,7 @@ pub(super) fn toggle_chart(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Asks for the name of a saved query.
+/// Prompts for the name of a saved query.
 pub(super) fn prompt_save(model: &mut Model) -> Vec<Cmd> {
     if let Some(query) = &mut model.query {
         query.save_name = Some(Input::default());
@@ -100,13 +103,13 @@ pub(super) fn prompt_save(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Requests the saved queries.
-pub(super) fn list_saved(_: &mut Model) -> Vec<Cmd> {
+pub(super) fn request_saved_queries(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::ListQueries]
 }
 
 /// Copies the result, with tabs between the cells.
 pub(super) fn copy_result(model: &mut Model) -> Vec<Cmd> {
-    let Some(result) = model.query.as_ref().and_then(QueryScreen::result) else { return Vec::new() };
+    let Some(result) = model.query.as_ref().and_then(SqlScreen::result) else { return Vec::new() };
     let mut lines = vec![result.columns.join("\t")];
     let row = |row: &Vec<kafkarium_observer::view::SqlCell>| {
         row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t")
@@ -117,7 +120,7 @@ pub(super) fn copy_result(model: &mut Model) -> Vec<Cmd> {
 
 /// One step up: from the editor to the result, then to the topics.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
         return Vec::new();
     }
     model.query = None;
@@ -125,12 +128,12 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A key of movement: along the rows, or the columns.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    let page = model.frame().map_or(10, |frame| rows_in_view(model, frame)).max(1);
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    let page = model.layout().map_or(10, |frame| rows_in_view(model, frame)).max(1);
     let Some(query) = &mut model.query else { return Vec::new() };
     let columns = query.result().map_or(0, |result| result.columns.len());
     match to {
-        ListMove::Left | ListMove::Right => query.first_column = to.apply(query.first_column, columns, 1),
+        SelectionMove::Left | SelectionMove::Right => query.first_column = to.apply(query.first_column, columns, 1),
         _ => {
             let total = query.row_count();
             query.rows.move_selection(to, total, page, |_| Some(()));
@@ -141,7 +144,7 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
 }
 
 /// A click gives the keys to the editor or the result.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let height = super::view::editor_height(model, frame);
     let query = model.query.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
     query.is_typing = click.at.1 < frame.body.y + height;
@@ -189,16 +192,16 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 }
 
 /// Requests topics whose names contain the typed text.
-fn request_topics(query: &QueryScreen) -> Vec<Cmd> {
+fn request_topics(query: &SqlScreen) -> Vec<Cmd> {
     let is_of_name = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
-    let before = query.before_cursor();
+    let before = query.text_before_cursor();
     let typed = &before[before.trim_end_matches(is_of_name).len()..];
     vec![Cmd::RequestTopics(typed.to_owned())]
 }
 
 /// Replaces the typed part of a word with the first suggestion.
-fn accept_suggestion(query: &mut QueryScreen) {
-    let Suggestions { from, items } = query.suggestions();
+fn accept_suggestion(query: &mut SqlScreen) {
+    let SqlSuggestions { from, items } = query.suggestions();
     let Some(word) = items.first() else { return };
     let (text, cursor) = (query.input.value(), query.input.cursor());
     let head: String = text.chars().take(from).collect();
@@ -210,7 +213,7 @@ fn accept_suggestion(query: &mut QueryScreen) {
 }
 
 /// Moves the cursor to the same place of the line above or below.
-fn move_cursor_line(query: &mut QueryScreen, down: bool) {
+fn move_cursor_line(query: &mut SqlScreen, down: bool) {
     let lines: Vec<usize> = query.input.value().split('\n').map(|line| line.chars().count()).collect();
     let (mut line, mut column) = (0, query.input.cursor());
     while column > lines[line] {
@@ -218,8 +221,8 @@ fn move_cursor_line(query: &mut QueryScreen, down: bool) {
         line += 1;
     }
     let to = if down { (line + 1).min(lines.len() - 1) } else { line.saturating_sub(1) };
-    let open_editor: usize = lines[..to].iter().map(|length| length + 1).sum();
-    query.input = query.input.clone().with_cursor(open_editor + column.min(lines[to]));
+    let line_start: usize = lines[..to].iter().map(|length| length + 1).sum();
+    query.input = query.input.clone().with_cursor(line_start + column.min(lines[to]));
 }
 
 /// Pastes text into the editor.

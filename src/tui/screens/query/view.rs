@@ -12,16 +12,16 @@
 //! Not here: suggestions (`completion`) and keys (`update`).
 
 use super::keys;
-use super::state::QueryScreen;
-use crate::keymap::KeyTable;
-use crate::layout::FrameLayout;
-use crate::list::{first_visible, visible_range};
+use super::state::SqlScreen;
+use crate::keymap::ScreenKeymap;
+use crate::layout::ScreenLayout;
+use crate::list::{scroll_offset_for, visible_range};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::theme::{Background, ColorRole};
-use crate::widgets::chart::{ChartPoint, parse_position, render_chart};
-use crate::widgets::hints::HintRow;
+use crate::theme::{BackgroundRole, ColorRole};
+use crate::widgets::chart::{ChartPoint, parse_x_value, render_chart};
+use crate::widgets::hints::KeyHintRow;
 use crate::{glyphs, overlays};
 use kafkarium_observer::view::{ClusterView, SqlResult};
 use ratatui::layout::Rect;
@@ -34,12 +34,12 @@ const LINES_MAX: usize = 8;
 const CELL_MAX: u16 = 48;
 
 /// The text in the editor, in rows, and the position of the cursor.
-struct WrappedInput {
+struct WrappedEditorText {
     rows: Vec<String>,
     cursor: (usize, u16),
 }
 
-fn wrap_input(query: &QueryScreen, cells: u16) -> WrappedInput {
+fn wrap_input(query: &SqlScreen, cells: u16) -> WrappedEditorText {
     let (mut rows, mut at, mut cursor) = (vec![String::new()], 0, (0, 0));
     for (index, character) in query.input.value().chars().enumerate() {
         let wide = character.width().unwrap_or(0) as u16;
@@ -65,35 +65,35 @@ fn wrap_input(query: &QueryScreen, cells: u16) -> WrappedInput {
         }
         cursor = (rows.len() - 1, at);
     }
-    WrappedInput { rows, cursor }
+    WrappedEditorText { rows, cursor }
 }
 
 /// The rows of the query, with its border.
-pub(super) fn editor_height(model: &Model, frame: FrameLayout) -> u16 {
+pub(super) fn editor_height(model: &Model, frame: ScreenLayout) -> u16 {
     let rows = model.query.as_ref().map_or(1, |query| wrap_input(query, editor_width(frame)).rows.len());
     let most = LINES_MAX.min(usize::from(frame.body.height / 3).max(1));
     rows.min(most) as u16 + 3
 }
 
 /// The columns of the query's rows.
-fn editor_width(frame: FrameLayout) -> u16 {
+fn editor_width(frame: ScreenLayout) -> u16 {
     frame.body.width.saturating_sub(5)
 }
 
 /// The area of the result.
-fn result_area(model: &Model, frame: FrameLayout) -> Rect {
+fn result_area(model: &Model, frame: ScreenLayout) -> Rect {
     let taken = editor_height(model, frame).min(frame.body.height);
     let body = frame.body;
     Rect { x: body.x + 1, y: body.y + taken, width: body.width.saturating_sub(2), height: body.height - taken }
 }
 
 /// The number of visible rows of the result.
-pub(super) fn rows_in_view(model: &Model, frame: FrameLayout) -> usize {
+pub(super) fn rows_in_view(model: &Model, frame: ScreenLayout) -> usize {
     usize::from(result_area(model, frame).height.saturating_sub(1))
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
     let Some(query) = &model.query else { return };
     let height = editor_height(model, frame).min(frame.body.height);
     draw_editor(pen, query, Rect { height, ..frame.body }, editor_width(frame));
@@ -114,15 +114,15 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Fra
 }
 
 /// The query or the field for its name, with suggestions.
-fn draw_editor(pen: &mut Pen<'_>, query: &QueryScreen, area: Rect, cells: u16) {
+fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
     let theme = pen.theme;
     let has_keys = query.is_typing || query.save_name.is_some();
     let border = theme.fg(if has_keys { ColorRole::Focus } else { ColorRole::Line });
     let title = [styled("SQL", theme.bold(if has_keys { ColorRole::Focus } else { ColorRole::Text }))];
-    let inside = pen.draw_border(area, border, false, &title, &status_pieces(pen, query));
-    let WrappedInput { rows, cursor } = wrap_input(query, cells);
+    let inside = pen.draw_border(area, border, false, &title, &query_status_text(pen, query));
+    let WrappedEditorText { rows, cursor } = wrap_input(query, cells);
     let capacity = usize::from(inside.height.saturating_sub(1));
-    let first = first_visible(0, cursor.0, capacity);
+    let first = scroll_offset_for(0, cursor.0, capacity);
     for (y, row) in (inside.y..).zip(rows.iter().skip(first).take(capacity)) {
         pen.text(inside.x + 1, y, cells, row, theme.fg(ColorRole::Text));
     }
@@ -149,7 +149,7 @@ fn draw_editor(pen: &mut Pen<'_>, query: &QueryScreen, area: Rect, cells: u16) {
 }
 
 /// The state of the query.
-fn status_pieces(pen: &Pen<'_>, query: &QueryScreen) -> Vec<StyledText<'static>> {
+fn query_status_text(pen: &Pen<'_>, query: &SqlScreen) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     if query.last_sql.is_empty() {
         return vec![styled(format!("{} asks", glyphs::ENTER), theme.fg(ColorRole::Dim))];
@@ -187,7 +187,7 @@ fn column_widths(result: &SqlResult, first: usize) -> Vec<u16> {
     (first..result.columns.len()).map(wide).collect()
 }
 
-fn draw_table(pen: &mut Pen<'_>, query: &QueryScreen, result: &SqlResult, area: Rect) {
+fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Rect) {
     let theme = pen.theme;
     if area.height == 0 {
         return;
@@ -196,12 +196,12 @@ fn draw_table(pen: &mut Pen<'_>, query: &QueryScreen, result: &SqlResult, area: 
     let widths = column_widths(result, first_column);
     let capacity = usize::from(area.height - 1);
     let chosen = query.rows.index.min(result.rows.len().saturating_sub(1));
-    let in_sight = visible_range(query.rows.first, chosen, capacity, result.rows.len());
-    let shown = result.rows.iter().enumerate().skip(in_sight.first).take(in_sight.count);
-    pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, in_sight.below);
+    let visible = visible_range(query.rows.first, chosen, capacity, result.rows.len());
+    let shown = result.rows.iter().enumerate().skip(visible.first).take(visible.count);
+    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, visible.below);
     for (y, (index, _)) in (area.y + 1..).zip(shown.clone()) {
         if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
     }
     let mut x = area.x;
@@ -242,7 +242,7 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let point = |row: &Vec<kafkarium_observer::view::SqlCell>| {
         let (last, names) = row.split_last()?;
         let label: Vec<&str> = names.iter().map(|cell| cell.text.as_str()).collect();
-        let at = names.first().and_then(|cell| cell.number.or_else(|| parse_position(&cell.text)));
+        let at = names.first().and_then(|cell| cell.number.or_else(|| parse_x_value(&cell.text)));
         Some(ChartPoint { label: label.join(" "), at, value: last.number? })
     };
     let points: Vec<ChartPoint> = result.rows.iter().filter_map(point).collect();
@@ -258,8 +258,8 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
 }
 
 /// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    let row = HintRow::begin(pen, frame);
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
+    let row = KeyHintRow::begin(pen, frame);
     let Some(query) = &model.query else { return };
     if query.save_name.is_some() {
         return row.draw_keys(pen, &[(glyphs::ENTER, "save"), ("Esc", "leave it")]);
@@ -268,5 +268,5 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         let keys = [(glyphs::ENTER, "ask"), ("Tab", "complete"), ("Alt-↵", "new line"), ("Esc", "leave it")];
         return row.draw_keys(pen, &keys);
     }
-    row.draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
+    row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

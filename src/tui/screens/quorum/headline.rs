@@ -1,23 +1,23 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::sentence::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
-use crate::numbers::{format_span, plural};
-use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReach};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting};
+use crate::numbers::{format_duration, pluralize};
+use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReachability};
 
 /// How long the headline reports an election.
 const RECENT_ELECTION_MS: u64 = 5_000;
 
 /// The problem that stops the quorum.
-pub(crate) fn quorum_problem(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn problem_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let since = view.health.no_controller_since_ms;
-    let ago = since.map(|since| format_span(view.at_ms.saturating_sub(since)));
+    let ago = since.map(|since| format_duration(view.at_ms.saturating_sub(since)));
     match (&view.health.election, ago) {
-        (Some(contest), ago) => Some(match (&contest.split, contest.cut_off) {
-            (_, Some((leader, resigns))) => cut_off_headline(view, contest, leader, resigns),
-            _ if contest.reachable < contest.needed => quorum_lost_headline(view, contest, &ago.unwrap_or_default()),
-            (Some(split), None) => split_vote_headline(view, contest, split),
-            (None, None) if !contest.candidates.is_empty() => election_headline(contest, &ago.unwrap_or_default()),
+        (Some(election), ago) => Some(match (&election.split, election.cut_off) {
+            (_, Some((leader, resigns))) => isolated_leader_headline(view, election, leader, resigns),
+            _ if election.reachable < election.needed => quorum_lost_headline(view, election, &ago.unwrap_or_default()),
+            (Some(split), None) => split_vote_headline(view, election, split),
+            (None, None) if !election.candidates.is_empty() => election_headline(election, &ago.unwrap_or_default()),
             (None, None) => no_controller_headline(&ago.unwrap_or_default()),
         }),
         (None, Some(ago)) => Some(no_controller_headline(&ago)),
@@ -25,15 +25,15 @@ pub(crate) fn quorum_problem(view: &ClusterView) -> Option<Headline> {
     }
 }
 
-fn quorum_lost_headline(view: &ClusterView, contest: &ElectionStatus, ago: &str) -> Headline {
-    let ElectionStatus { up, voters, needed, reachable, .. } = contest;
+fn quorum_lost_headline(view: &ClusterView, election: &ElectionStatus, ago: &str) -> StatusHeadline {
+    let ElectionStatus { up, voters, needed, reachable, .. } = election;
     let (have, short, word) = if up < needed {
         (up, "up", if *up == 1 { "is up" } else { "are up" })
     } else {
         (reachable, "connected", "can talk to each other")
     };
     let word = if *have == 1 && word == "is up" { "are up" } else { word };
-    let leaderless = plural(u64::from(view.totals.no_leader), "partition");
+    let leaderless = pluralize(u64::from(view.totals.no_leader), "partition");
     let (gone, consequence) = match view.totals.no_leader {
         0 => (
             "Nothing can be elected or changed.".to_owned(),
@@ -50,7 +50,7 @@ fn quorum_lost_headline(view: &ClusterView, contest: &ElectionStatus, ago: &str)
     };
     headline(
         "NO CONTROLLER",
-        HeadlineLevel::Bad,
+        HeadlineSeverity::Bad,
         [
             vec![bad(format!("{have} of {voters} voters {short}, {needed} needed"))],
             vec![bad(format!("Only {have} of {voters} voters {word} and {needed} are needed. ")), plain(gone)],
@@ -62,15 +62,20 @@ fn quorum_lost_headline(view: &ClusterView, contest: &ElectionStatus, ago: &str)
     )
 }
 
-fn cut_off_headline(view: &ClusterView, contest: &ElectionStatus, leader: BrokerId, resigns: Option<u64>) -> Headline {
+fn isolated_leader_headline(
+    view: &ClusterView,
+    election: &ElectionStatus,
+    leader: BrokerId,
+    resigns: Option<u64>,
+) -> StatusHeadline {
     let resigns = resigns.map_or_else(
         || "It resigns soon.".to_owned(),
-        |at_ms| format!("It resigns in {}.", format_span(at_ms.saturating_sub(view.at_ms))),
+        |at_ms| format!("It resigns in {}.", format_duration(at_ms.saturating_sub(view.at_ms))),
     );
-    let Some((broker, votes, _)) = contest.candidates.iter().find(|(broker, ..)| *broker != leader) else {
+    let Some((broker, votes, _)) = election.candidates.iter().find(|(broker, ..)| *broker != leader) else {
         return headline(
             "CUT OFF",
-            HeadlineLevel::Bad,
+            HeadlineSeverity::Bad,
             [
                 vec![bad(format!("Controller {leader} reaches no majority of voters."))],
                 vec![bad(format!("Controller {leader} reaches no majority of voters. ")), plain(resigns.clone())],
@@ -81,7 +86,7 @@ fn cut_off_headline(view: &ClusterView, contest: &ElectionStatus, leader: Broker
             ],
         );
     };
-    let ElectionStatus { epoch, needed, .. } = contest;
+    let ElectionStatus { epoch, needed, .. } = election;
     let missing = needed.saturating_sub(*votes);
     let makes = if missing == 1 { "one more makes a majority.".to_owned() } else { format!("{missing} are needed.") };
     let own = match votes {
@@ -91,7 +96,7 @@ fn cut_off_headline(view: &ClusterView, contest: &ElectionStatus, leader: Broker
     };
     headline(
         "ELECTION",
-        HeadlineLevel::Election,
+        HeadlineSeverity::Election,
         [
             vec![strong(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
             vec![
@@ -108,22 +113,23 @@ fn cut_off_headline(view: &ClusterView, contest: &ElectionStatus, leader: Broker
     )
 }
 
-fn split_vote_headline(view: &ClusterView, contest: &ElectionStatus, split: &[(BrokerId, usize)]) -> Headline {
-    let needed = contest.needed;
-    let epoch = view.quorum.as_ref().map_or(contest.epoch, |quorum| quorum.epoch);
-    let epoch = if contest.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) { contest.epoch - 1 } else { epoch };
+fn split_vote_headline(view: &ClusterView, election: &ElectionStatus, split: &[(BrokerId, usize)]) -> StatusHeadline {
+    let needed = election.needed;
+    let epoch = view.quorum.as_ref().map_or(election.epoch, |quorum| quorum.epoch);
+    let epoch =
+        if election.candidates.iter().any(|(.., is_pre_vote)| *is_pre_vote) { election.epoch - 1 } else { epoch };
     let score: Vec<String> = split.iter().map(|(_, votes)| votes.to_string()).collect();
     let tally: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
     let tally = tally.join(", ");
-    let next = match contest.next {
+    let next = match election.next {
         Some((broker, at_ms)) => {
-            format!("Broker {broker} tries again in {}.", format_span(at_ms.saturating_sub(view.at_ms)))
+            format!("Broker {broker} tries again in {}.", format_duration(at_ms.saturating_sub(view.at_ms)))
         }
         None => "Each tries again after a wait of its own.".to_owned(),
     };
     headline(
         "SPLIT VOTE",
-        HeadlineLevel::Election,
+        HeadlineSeverity::Election,
         [
             vec![strong(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
             vec![strong(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")), waiting(next.clone())],
@@ -135,9 +141,9 @@ fn split_vote_headline(view: &ClusterView, contest: &ElectionStatus, split: &[(B
     )
 }
 
-fn election_headline(contest: &ElectionStatus, ago: &str) -> Headline {
-    let ElectionStatus { epoch, needed, .. } = contest;
-    let (broker, votes, is_pre_vote) = contest.candidates[0];
+fn election_headline(election: &ElectionStatus, ago: &str) -> StatusHeadline {
+    let ElectionStatus { epoch, needed, .. } = election;
+    let (broker, votes, is_pre_vote) = election.candidates[0];
     let missing = needed.saturating_sub(votes);
     let makes =
         if missing == 1 { "one more makes a majority".to_owned() } else { format!("{missing} more are needed") };
@@ -145,7 +151,7 @@ fn election_headline(contest: &ElectionStatus, ago: &str) -> Headline {
     let own = if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
     headline(
         "ELECTION",
-        HeadlineLevel::Election,
+        HeadlineSeverity::Election,
         [
             vec![strong(format!("Broker {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
             vec![
@@ -162,10 +168,10 @@ fn election_headline(contest: &ElectionStatus, ago: &str) -> Headline {
     )
 }
 
-fn no_controller_headline(ago: &str) -> Headline {
+fn no_controller_headline(ago: &str) -> StatusHeadline {
     headline(
         "ELECTION",
-        HeadlineLevel::Election,
+        HeadlineSeverity::Election,
         [
             vec![strong(format!("No controller for {ago}; the voters elect one."))],
             vec![
@@ -181,16 +187,16 @@ fn no_controller_headline(ago: &str) -> Headline {
 }
 
 /// On the Quorum screen: a new leader was elected.
-pub(crate) fn new_controller(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let quorum = view.quorum.as_ref()?;
     let [.., before, term] = quorum.terms.as_slice() else { return None };
     let ago_ms = view.at_ms.saturating_sub(term.from_ms);
     if term.until_ms.is_some() || ago_ms >= RECENT_ELECTION_MS {
         return None;
     }
-    let (leader, epoch, ago) = (term.leader, term.epoch, format_span(ago_ms));
+    let (leader, epoch, ago) = (term.leader, term.epoch, format_duration(ago_ms));
     let gap_ms = term.from_ms.saturating_sub(before.until_ms.unwrap_or(term.from_ms));
-    let gap = format_span(gap_ms);
+    let gap = format_duration(gap_ms);
     // A leader that is cut off keeps its epoch until another one is elected.
     let (took, gap) = match gap_ms {
         0 => (
@@ -201,12 +207,12 @@ pub(crate) fn new_controller(view: &ClusterView) -> Option<Headline> {
     };
     let votes = quorum.ballots.iter().find(|ballot| ballot.is_won && ballot.epoch == epoch);
     let votes = votes.map_or_else(String::new, |ballot| {
-        let granted = ballot.granted();
+        let granted = ballot.granted_count();
         format!(" with {granted} of {} votes", ballot.votes.len())
     });
     Some(headline(
         "ELECTED",
-        HeadlineLevel::Election,
+        HeadlineSeverity::Election,
         [
             vec![strong(format!("Broker {leader} has led epoch {epoch} for {ago}."))],
             vec![strong(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")), plain(took)],
@@ -216,34 +222,35 @@ pub(crate) fn new_controller(view: &ClusterView) -> Option<Headline> {
 }
 
 /// On the Quorum screen: one more voter must not fail.
-pub(crate) fn no_spare_voter(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn no_spare_voter(view: &ClusterView) -> Option<StatusHeadline> {
     let quorum = view.quorum.as_ref()?;
     let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
-    let (all, up) = (voters().count(), voters().filter(|replica| replica.reach == QuorumReach::Majority).count());
+    let (all, up) =
+        (voters().count(), voters().filter(|replica| replica.reach == QuorumReachability::Majority).count());
     if all < 3 || up != quorum.needed {
         return None;
     }
-    let missing = voters().find(|replica| replica.reach != QuorumReach::Majority).map(|replica| replica.broker);
+    let missing = voters().find(|replica| replica.reach != QuorumReachability::Majority).map(|replica| replica.broker);
     let fine = format!("{up} of {all} voters are up and connected, just a majority");
     Some(
         headline(
             "NO SPARE VOTER",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![waiting(format!("{up} of {all} voters: one more loss stops it."))],
                 vec![strong(format!("{fine}. ")), waiting("One more loss stops every change.")],
                 vec![strong(format!("{fine}. ")), waiting("One more loss, and nothing can be elected or changed.")],
             ],
         )
-        .about(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
+        .subject(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
     )
 }
 
 /// On the Quorum screen, when nothing is wrong.
-pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let quorum = view.quorum.as_ref().filter(|_| view.faults.is_empty())?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
-    let since = format_span(view.at_ms.saturating_sub(term.from_ms));
+    let since = format_duration(view.at_ms.saturating_sub(term.from_ms));
     // When its epoch began is unknown from outside.
     let since = if view.host.attached.is_some() { format!("at least {since}") } else { since };
     let (leader, epoch) = (term.leader, term.epoch);
@@ -252,7 +259,7 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };
     let healthy_headline = headline(
         "QUORUM",
-        HeadlineLevel::Good,
+        HeadlineSeverity::Good,
         [
             vec![strong(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
             vec![
@@ -265,5 +272,5 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
             ],
         ],
     );
-    Some(healthy_headline.about(ExplainSubject::Quorum))
+    Some(healthy_headline.subject(ExplainSubject::Quorum))
 }

@@ -5,10 +5,12 @@
 use crate::glyphs;
 use crate::list::visible_range;
 use crate::model::Model;
-use crate::numbers::{format_offset, format_round_span, format_span, plural};
+use crate::numbers::{format_duration, format_offset, format_round_duration, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, LeaderTerm, MetadataLine, QuorumMessage, QuorumView, VoteRecord};
+use kafkarium_observer::view::{
+    ClusterView, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumView, VoteHistoryEntry,
+};
 use ratatui::layout::Rect;
 
 /// The longest time that the list of controllers shows, in milliseconds.
@@ -32,7 +34,7 @@ pub(super) fn draw(
     if !bordered {
         draw_controller_history(pen, view, quorum, Rect { height: 2, ..area });
         let list = Rect { y: area.y + 2, height: area.height - 2, ..area };
-        draw_recent(pen, model, view, quorum, list);
+        draw_records_or_votes(pen, model, view, quorum, list);
         return;
     }
     let left = Rect { width: (area.width / 2).saturating_sub(1), ..area };
@@ -41,7 +43,7 @@ pub(super) fn draw(
     draw_controller_history(pen, view, quorum, Rect { height: ribbon_rows, ..left });
     let mut y = left.y + ribbon_rows;
     let rows = if area.height >= 10 { 3 } else { 2 };
-    let texts = impact_texts(view, quorum).map(|text| wrap(&text, left.width));
+    let texts = controller_impact_texts(view, quorum).map(|text| wrap(&text, left.width));
     let fits = texts.iter().find(|lines| lines.len() <= rows).unwrap_or(&texts[2]);
     for line in fits.iter().take(rows) {
         pen.text(left.x, y, left.width, line, pen.theme.fg(ColorRole::Dim));
@@ -49,18 +51,18 @@ pub(super) fn draw(
     }
     // Brokers do not report the requests between them to clients.
     if y + 2 <= left.bottom() && view.host.attached.is_none() {
-        draw_in_flight(pen, quorum, Rect { y, height: left.bottom() - y, ..left });
+        draw_in_flight_requests(pen, quorum, Rect { y, height: left.bottom() - y, ..left });
     }
-    draw_recent(pen, model, view, quorum, right);
+    draw_records_or_votes(pen, model, view, quorum, right);
 }
 
 /// What needs a controller, and what does not, in three lengths, the longest first.
-fn impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
-    let open = quorum.replicas.iter().map(|replica| replica.uncommitted(quorum.committed)).max().unwrap_or(0);
+fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
+    let open = quorum.replicas.iter().map(|replica| replica.uncommitted_records(quorum.committed)).max().unwrap_or(0);
     if view.health.election.is_none() {
         let state = match open {
             0 => "Every record is committed.".to_owned(),
-            open => format!("{} not committed yet.", plural(open, "record")),
+            open => format!("{} not committed yet.", pluralize(open, "record")),
         };
         let leader = "The leader of the quorum is the active controller: it alone changes metadata.";
         return [format!("{state} {leader}"), leader.to_owned(), state];
@@ -70,7 +72,7 @@ fn impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
     }
     let mut waiting = Vec::new();
     if open > 0 {
-        waiting.push(format!("{} to be committed", plural(open, "record")));
+        waiting.push(format!("{} to be committed", pluralize(open, "record")));
     }
     let waiting = if waiting.is_empty() { String::new() } else { format!(" Waiting: {}.", waiting.join(", ")) };
     [
@@ -86,7 +88,7 @@ fn impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
 /// Partitions have no leader, and without a controller they do not get one.
 fn leaderless_texts(view: &ClusterView) -> [String; 3] {
     let (gone, all) = (view.totals.no_leader, view.totals.partitions);
-    let (partitions, have) = (plural(u64::from(gone), "partition"), if gone == 1 { "has" } else { "have" });
+    let (partitions, have) = (pluralize(u64::from(gone), "partition"), if gone == 1 { "has" } else { "have" });
     let others =
         if gone < all { " The others are read; writes continue where every in-sync replica is up." } else { "" };
     [
@@ -103,13 +105,13 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
     let first_ms = quorum.terms.first().map_or(view.at_ms, |term| term.from_ms);
     let span_ms = view.at_ms.saturating_sub(first_ms).clamp(HISTORY_MIN_MS, HISTORY_MAX_MS).min(view.at_ms);
     let from_ms = view.at_ms - span_ms;
-    let facts =
-        [styled(format!("last {}", format_round_span(span_ms.next_multiple_of(1_000))), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, "Past controllers", &facts);
-    let contest = view.health.election.as_ref();
-    let tail = contest.map_or_else(String::new, |contest| match contest.candidates.is_empty() {
+    let details =
+        [styled(format!("last {}", format_round_duration(span_ms.next_multiple_of(1_000))), theme.fg(ColorRole::Dim))];
+    pen.draw_heading(area, area.y, "Past controllers", &details);
+    let election = view.health.election.as_ref();
+    let tail = election.map_or_else(String::new, |election| match election.candidates.is_empty() {
         true => " ?".to_owned(),
-        false => format!(" {} ?", contest.epoch),
+        false => format!(" {} ?", election.epoch),
     });
     let cells = u64::from(area.width.saturating_sub(width(&tail)));
     let column = |at_ms: u64| {
@@ -122,13 +124,13 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let until = column(term.until_ms.unwrap_or(view.at_ms)).max(x + 1);
         // A narrow gap separates the epochs.
         let available = if until > x + 2 { until - x - u16::from(term.until_ms.is_some()) } else { until - x };
-        let style = theme.epoch(term.epoch);
+        let style = theme.epoch_style(term.epoch);
         let text = format!(" {}  broker {}", term.epoch, term.leader);
         let text = if width(&text) > available { format!("{} {}", term.epoch, term.leader) } else { text };
         let text = if width(&text) > available { String::new() } else { text };
         let filler = if style.bg.is_some() || term.epoch % 2 != 0 { " " } else { glyphs::ABOVE_HW };
         for y in area.y + 1..area.bottom() {
-            pen.repeat(x, y, available, filler, style);
+            pen.repeat_glyph(x, y, available, filler, style);
         }
         pen.text(x, area.y + 1, available, &text, style);
     }
@@ -137,12 +139,12 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
     }
 }
 
-fn draw_in_flight(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
+fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
     let theme = pen.theme;
-    let facts = [styled(quorum.messages.len().to_string(), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, "Requests under way", &facts);
+    let details = [styled(quorum.messages.len().to_string(), theme.fg(ColorRole::Dim))];
+    pen.draw_heading(area, area.y, "Requests under way", &details);
     for (y, message) in (area.y + 1..area.bottom()).zip(&quorum.messages) {
-        let QuorumMessage { from, to, name, detail, lost } = message;
+        let InFlightQuorumRequest { from, to, name, detail, lost } = message;
         let role = match (*name, lost) {
             (_, Some(_)) => ColorRole::Dead,
             ("Vote" | "PreVote", None) => ColorRole::Lag,
@@ -157,15 +159,15 @@ fn draw_in_flight(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
 }
 
 /// The newest records, or the latest votes.
-fn draw_recent(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &QuorumView, area: Rect) {
+fn draw_records_or_votes(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &QuorumView, area: Rect) {
     if area.height < 2 {
         return;
     }
     let theme = pen.theme;
     let (title, other) =
         if model.quorum.shows_votes { ("Votes asked for", " records") } else { ("Newest metadata records", " votes") };
-    let facts = theme.key_hint("v", other);
-    pen.draw_heading(area, area.y, title, &facts);
+    let details = theme.key_hint("v", other);
+    pen.draw_heading(area, area.y, title, &details);
     let rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     if model.quorum.shows_votes {
         draw_votes(pen, view, &quorum.votes, rows);
@@ -175,10 +177,10 @@ fn draw_recent(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &Qu
 }
 
 fn format_age(view: &ClusterView, at_ms: u64) -> String {
-    format_span(view.at_ms.saturating_sub(at_ms))
+    format_duration(view.at_ms.saturating_sub(at_ms))
 }
 
-fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataLine], area: Rect) {
+fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataRecordRow], area: Rect) {
     let theme = pen.theme;
     if records.is_empty() {
         let reason =
@@ -186,23 +188,23 @@ fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataLine],
         pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), records.len());
-    pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, line) in (area.y..).zip(&records[..shown.count]) {
         pen.text_right(area.x, area.x + 7, y, &format_offset(line.offset), theme.fg(ColorRole::Text));
         let epoch = format!(" e{} ", line.epoch);
-        let x = pen.text(area.x + 8, y, width(&epoch), &epoch, theme.epoch(line.epoch)) + 1;
-        let mut facts: Vec<StyledText<'_>> = Vec::new();
+        let x = pen.text(area.x + 8, y, width(&epoch), &epoch, theme.epoch_style(line.epoch)) + 1;
+        let mut details: Vec<StyledText<'_>> = Vec::new();
         if !line.is_committed {
-            facts.push(styled("not committed  ", theme.fg(ColorRole::Lag)));
+            details.push(styled("not committed  ", theme.fg(ColorRole::Lag)));
         }
-        facts.push(styled(format!("{} ago", format_age(view, line.at_ms)), theme.fg(ColorRole::Dim)));
-        let until = pen.styled_text_right(x, area.right(), y, &facts);
+        details.push(styled(format!("{} ago", format_age(view, line.at_ms)), theme.fg(ColorRole::Dim)));
+        let until = pen.styled_text_right(x, area.right(), y, &details);
         let cells = until.saturating_sub(x + 1);
         pen.text(x, y, cells, &truncate_middle(&line.text, cells), theme.fg(ColorRole::Text));
     }
 }
 
-fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteRecord], area: Rect) {
+fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteHistoryEntry], area: Rect) {
     let theme = pen.theme;
     if votes.is_empty() {
         let none = "no voter asked for votes since these brokers started";
@@ -210,7 +212,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteRecord], area:
         pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), votes.len());
-    pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, note) in (area.y..).zip(&votes[..shown.count]) {
         let age = format!("{} ago", format_age(view, note.at_ms));
         let until = pen.text_right(area.x, area.right(), y, &age, theme.fg(ColorRole::Dim));

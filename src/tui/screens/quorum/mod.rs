@@ -3,8 +3,8 @@
 pub(crate) mod headline;
 mod help;
 mod keys;
-mod lanes;
 mod lists;
+mod metadata_logs;
 mod state;
 mod update;
 mod view;
@@ -12,13 +12,13 @@ mod view;
 pub use state::QuorumScreen;
 
 use super::ScreenSpec;
-use crate::keymap::{KeyTable, key};
+use crate::keymap::{ScreenKeymap, key};
 
-/// What the screen brings.
+/// The name, keys and handlers of the Quorum screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Quorum",
     tab: key("6", "the metadata quorum", update::open),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |_, want| want.quorum = true,
     on_move: update::on_move,

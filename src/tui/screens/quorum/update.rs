@@ -3,18 +3,18 @@
 //! Invariants: the selected voter is the selected broker of every screen. A change is a line of the command language.
 
 use super::view;
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen};
+use crate::screens::{MouseClick, Screen};
 use crate::update::changes;
-use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRole};
+use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRoleView};
 
 /// Opens the screen. Keys must not act on a broker without a card, so a voter is selected instead.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Quorum;
-    let cards = model.view.brokers.iter().filter(|card| card.quorum != QuorumRole::Observer);
+    let cards = model.view.brokers.iter().filter(|card| card.quorum != QuorumRoleView::Observer);
     let voters: Vec<BrokerId> = cards.map(|card| card.id).collect();
     match voters.first() {
         Some(first) if !model.cluster.broker.is_some_and(|id| voters.contains(&id)) => {
@@ -32,7 +32,7 @@ pub(super) fn toggle_votes(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click on a voter's card selects it; a double click opens its actions.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     model.cluster.broker = Some(view::card_at(&model.view, frame, click.at)?);
     Some(if click.is_double { open_actions(model) } else { changes::preview_selected(model) })
 }
@@ -43,14 +43,14 @@ fn voters(model: &Model) -> Vec<BrokerId> {
 }
 
 /// A key of movement: to another voter.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let voters = voters(model);
-    if voters.is_empty() || matches!(to, ListMove::PageUp | ListMove::PageDown) {
+    if voters.is_empty() || matches!(to, SelectionMove::PageUp | SelectionMove::PageDown) {
         return Vec::new();
     }
     let now = model.cluster.broker.and_then(|id| voters.iter().position(|voter| *voter == id));
     let next = match now {
-        None if to != ListMove::Last => 0,
+        None if to != SelectionMove::Last => 0,
         now => to.apply(now.unwrap_or(0), voters.len(), 1),
     };
     model.cluster.broker = Some(voters[next]);

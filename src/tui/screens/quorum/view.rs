@@ -11,21 +11,22 @@
 //! ```
 //! Invariants: the cost depends only on the number of brokers. An epoch has the same colour everywhere.
 //!
-//! Not here: the logs and lists (`lanes`, `lists`).
+//! Not here: the logs and lists (`metadata_logs`, `lists`).
 
-use super::lanes::replica_mark;
-use super::{keys, lanes, lists};
+use super::metadata_logs::replica_glyph;
+use super::{keys, lists, metadata_logs};
 use crate::glyphs;
-use crate::keymap::KeyTable;
-use crate::layout::{FrameLayout, HeightClass};
+use crate::keymap::ScreenKeymap;
+use crate::layout::{HeightBreakpoint, ScreenLayout};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_offset, format_span};
+use crate::numbers::{UNKNOWN, format_duration, format_offset};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
+use crate::theme::{BackgroundRole, ColorRole};
+use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::view::{
-    Ballot, BrokerId, ClockMode, ClusterView, QuorumReach, QuorumReplica, QuorumState, QuorumView, VoteState,
+    BrokerId, CandidateVotes, ClockMode, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView,
+    VoteState,
 };
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
@@ -48,11 +49,11 @@ struct QuorumLayout {
 }
 
 /// Whether there is room for borders.
-fn is_bordered(frame: FrameLayout) -> bool {
-    frame.height > HeightClass::Short
+fn is_bordered(frame: ScreenLayout) -> bool {
+    frame.height > HeightBreakpoint::Short
 }
 
-fn layout(quorum: &QuorumView, frame: FrameLayout) -> QuorumLayout {
+fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumLayout {
     let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let bordered = is_bordered(frame);
     let is_spacious = body.height >= 32;
@@ -91,7 +92,7 @@ fn layout(quorum: &QuorumView, frame: FrameLayout) -> QuorumLayout {
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(quorum) = &view.quorum else { return };
     if quorum.replicas.iter().all(|replica| replica.state == QuorumState::Unknown) {
         draw_empty_state(pen, frame.body);
@@ -100,8 +101,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = layout(quorum, frame);
     draw_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
-    let shape = lanes::LaneShape { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
-    lanes::draw(pen, quorum, layout.log, shape, frame);
+    let shape = metadata_logs::LogRowLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
+    metadata_logs::draw(pen, quorum, layout.log, shape, frame);
     lists::draw(pen, model, view, quorum, layout.bottom, is_bordered(frame));
 }
 
@@ -113,22 +114,22 @@ fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
 }
 
 /// Its activity, in a sentence without a full stop.
-fn replica_status(view: &ClusterView, replica: &QuorumReplica, quorum: &QuorumView) -> String {
+fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &QuorumView) -> String {
     let left = |word: &str| match &replica.timer {
-        Some(timer) => format!("{word} in {}", format_span(timer.at_ms.saturating_sub(view.at_ms) / 10 * 10)),
+        Some(timer) => format!("{word} in {}", format_duration(timer.at_ms.saturating_sub(view.at_ms) / 10 * 10)),
         None => String::new(),
     };
     // At full speed it would flicker.
     let is_slow = !matches!(view.clock, ClockMode::Live { speed_permille } if speed_permille > 250);
     let epoch = replica.epoch;
     match (replica.reach, replica.state) {
-        (QuorumReach::Down | QuorumReach::Suspended, QuorumState::Leader) => format!("led epoch {epoch}"),
-        (QuorumReach::Down | QuorumReach::Suspended, _) => "no answer".to_owned(),
+        (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => format!("led epoch {epoch}"),
+        (QuorumReachability::Down | QuorumReachability::Suspended, _) => "no answer".to_owned(),
         (_, QuorumState::Unknown) => "reads its log".to_owned(),
-        (QuorumReach::Minority, QuorumState::Leader) => format!("thinks it leads {epoch}, {}", left("resigns")),
+        (QuorumReachability::Minority, QuorumState::Leader) => format!("thinks it leads {epoch}, {}", left("resigns")),
         (_, QuorumState::Leader) => {
             let since = quorum.terms.iter().rev().find(|term| term.leader == replica.broker);
-            let since = since.map(|term| format_span(view.at_ms.saturating_sub(term.from_ms)));
+            let since = since.map(|term| format_duration(view.at_ms.saturating_sub(term.from_ms)));
             since.map_or(format!("leads epoch {epoch}"), |since| format!("leads epoch {epoch} for {since}"))
         }
         (_, QuorumState::Candidate) => match &replica.timer {
@@ -157,28 +158,28 @@ fn replica_status(view: &ClusterView, replica: &QuorumReplica, quorum: &QuorumVi
 }
 
 /// The voter whose card is at a place.
-pub(super) fn card_at(view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Option<BrokerId> {
+pub(super) fn card_at(view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<BrokerId> {
     let quorum = view.quorum.as_ref()?;
     let area = layout(quorum, frame).cards;
     if !area.contains(Position { x, y }) {
         return None;
     }
-    let index = usize::from((x - area.x) / card_step(quorum, area));
+    let index = usize::from((x - area.x) / card_stride(quorum, area));
     voters(quorum).nth(index).map(|replica| replica.broker)
 }
 
-fn card_step(quorum: &QuorumView, area: Rect) -> u16 {
+fn card_stride(quorum: &QuorumView, area: Rect) -> u16 {
     let count = u16::try_from(voters(quorum).count()).unwrap_or(1).max(1);
     ((area.width + 1) / count).max(1)
 }
 
-fn voters(quorum: &QuorumView) -> impl Iterator<Item = &QuorumReplica> {
+fn voters(quorum: &QuorumView) -> impl Iterator<Item = &QuorumMemberView> {
     quorum.replicas.iter().filter(|replica| replica.is_voter)
 }
 
 /// A card for each voter, side by side.
 fn draw_cards(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &QuorumView, area: Rect, bordered: bool) {
-    let each = card_step(quorum, area);
+    let each = card_stride(quorum, area);
     for (at, replica) in (0..).zip(voters(quorum)) {
         let card = Rect { x: area.x + at * each, width: each.saturating_sub(1), ..area };
         let is_selected = model.cluster.broker == Some(replica.broker);
@@ -190,7 +191,7 @@ fn draw_cards(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &Quo
     }
 }
 
-fn format_vote(replica: &QuorumReplica) -> String {
+fn format_vote(replica: &QuorumMemberView) -> String {
     match replica.voted_for {
         Some(other) if other == replica.broker => "itself".to_owned(),
         Some(other) => other.to_string(),
@@ -203,14 +204,14 @@ fn draw_small_card(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     quorum: &QuorumView,
-    replica: &QuorumReplica,
+    replica: &QuorumMemberView,
     card: Rect,
     is_selected: bool,
 ) {
     let theme = pen.theme;
-    let (glyph, role, word) = replica_mark(replica);
+    let (glyph, role, word) = replica_glyph(replica);
     if is_selected {
-        pen.set_background(Rect { height: 1, ..card }, Background::Raised);
+        pen.set_background(Rect { height: 1, ..card }, BackgroundRole::Raised);
         pen.text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
@@ -244,18 +245,18 @@ fn draw_big_card(
     pen: &mut Pen<'_>,
     view: &ClusterView,
     quorum: &QuorumView,
-    replica: &QuorumReplica,
+    replica: &QuorumMemberView,
     card: Rect,
     is_selected: bool,
 ) {
     let theme = pen.theme;
-    let (glyph, role, word) = replica_mark(replica);
+    let (glyph, role, word) = replica_glyph(replica);
     let border = match role {
         _ if is_selected => ColorRole::Focus,
         ColorRole::Sync => ColorRole::Line,
         other => other,
     };
-    let dashed = replica.reach != QuorumReach::Majority;
+    let dashed = replica.reach != QuorumReachability::Majority;
     let title = [
         styled(format!("{glyph} broker {} ", replica.broker), theme.bold(role)),
         styled(word, theme.fg(ColorRole::Dim)),
@@ -275,7 +276,7 @@ fn draw_big_card(
         y += 1;
     };
     let (value, number) = (theme.fg(ColorRole::Text), theme.bold(ColorRole::Text));
-    let open = replica.uncommitted(quorum.committed);
+    let open = replica.uncommitted_records(quorum.committed);
     let beyond =
         if open > 0 && inside.width >= 34 && !is_tall { format!("  {open} not committed") } else { String::new() };
     if is_tall {
@@ -328,8 +329,8 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
         Some(ballot) => format!("Votes for epoch {}", ballot.epoch),
         None => format!("Votes for epoch {}", quorum.epoch),
     };
-    let facts = [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, title, &facts);
+    let details = [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
+    pen.draw_heading(area, area.y, title, &details);
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();
         let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "no vote of this epoch is known any more" };
@@ -364,7 +365,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
 }
 
 /// The order of votes in the bar: granted ones come first.
-fn vote_rank(vote: &VoteState) -> u8 {
+fn vote_sort_key(vote: &VoteState) -> u8 {
     match vote {
         VoteState::Granted => 0,
         VoteState::Requested => 1,
@@ -374,9 +375,16 @@ fn vote_rank(vote: &VoteState) -> u8 {
     }
 }
 
-fn draw_ballot_bar(pen: &mut Pen<'_>, ballot: &Ballot, area: Rect, each: u16, needed: (u16, usize), many: bool) {
+fn draw_ballot_bar(
+    pen: &mut Pen<'_>,
+    ballot: &CandidateVotes,
+    area: Rect,
+    each: u16,
+    needed: (u16, usize),
+    many: bool,
+) {
     let theme = pen.theme;
-    let has = styled(ballot.granted().to_string(), theme.bold(ColorRole::Lead));
+    let has = styled(ballot.granted_count().to_string(), theme.bold(ColorRole::Lead));
     let of = styled(format!(" of {}", needed.1), theme.fg(ColorRole::Text));
     let tally = match many {
         true => {
@@ -390,17 +398,17 @@ fn draw_ballot_bar(pen: &mut Pen<'_>, ballot: &Ballot, area: Rect, each: u16, ne
     };
     pen.styled_text(area.x, area.y, TALLY_CELLS - 1, &tally);
     let mut votes: Vec<&(BrokerId, VoteState)> = ballot.votes.iter().collect();
-    votes.sort_by_key(|(voter, vote)| (vote_rank(vote), *voter != ballot.candidate, *voter));
+    votes.sort_by_key(|(voter, vote)| (vote_sort_key(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
         let after_mark = u16::from(at >= needed.0);
         let x = area.x + TALLY_CELLS + at * each + after_mark;
         let cells = each - 1;
         let (text, style, line): (String, Style, ColorRole) = match vote {
             VoteState::Granted if cells < 12 => {
-                (format!("{} {voter}", glyphs::DONE), theme.chip(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
             }
             VoteState::Granted => {
-                (format!("{} broker {voter}", glyphs::DONE), theme.chip(ColorRole::Lead), ColorRole::Lead)
+                (format!("{} broker {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
             }
             VoteState::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
             VoteState::Unknown if *voter == ballot.candidate => {
@@ -420,7 +428,7 @@ fn draw_ballot_bar(pen: &mut Pen<'_>, ballot: &Ballot, area: Rect, each: u16, ne
                 pen.text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);
             }
         } else if area.height > 1 {
-            pen.repeat(x, area.bottom() - 1, cells, "▁", theme.fg(line));
+            pen.repeat_glyph(x, area.bottom() - 1, cells, "▁", theme.fg(line));
         }
         let text = truncate_middle(&text, cells);
         pen.text(x + cells.saturating_sub(width(&text)) / 2, area.y, cells, &text, style);
@@ -435,11 +443,11 @@ fn format_rejected_vote(voter: BrokerId, reason: &str, cells: u16) -> String {
 }
 
 /// The row of keys. The effect of a key takes all of it.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
     match &model.pending_confirm {
         Some(armed) => {
             draw_confirm_hint(pen, armed, frame.area.x + 1, frame.area.right().saturating_sub(1), frame.hints)
         }
-        None => HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model)),
+        None => KeyHintRow::begin(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
     }
 }

@@ -9,21 +9,21 @@ mod view;
 pub use state::{MAX_RECORDS, RecordsScreen};
 pub use view::form_area;
 
-pub(crate) use update::{on_view, open, refresh_value};
+pub(crate) use update::{on_view, open, rewrap_value};
 pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;
-use crate::keymap::KeyTable;
+use crate::keymap::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Records",
     tab: super::Screen::Topics.spec().tab,
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    request: |model, want| want.partition = model.messages.as_ref().and_then(RecordsScreen::current_partition),
+    request: |model, want| want.partition = model.records.as_ref().and_then(RecordsScreen::current_partition),
     on_view,
-    on_cluster_change: |model| model.messages = None,
+    on_cluster_change: |model| model.records = None,
     on_key: update::on_key,
     on_paste: update::on_paste,
     on_move: update::on_move,

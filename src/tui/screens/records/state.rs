@@ -6,12 +6,12 @@
 //! Not here: keys (`update`), drawing (`view`), and reading, which the cluster does.
 
 use crate::list::ListState;
-use crate::numbers::{format_clock, format_offset, format_span};
-use crate::widgets::json::JsonLine;
+use crate::numbers::{format_duration, format_offset, format_time_of_day};
+use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
 use kafkarium_command::{DisplayRecord, record_filter as query};
-use kafkarium_observer::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
+use kafkarium_observer::view::{ClusterView, PartitionName, TailBatch, TailStart, TopicReadRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;
@@ -26,11 +26,11 @@ const ALL_RECORDS_LABEL: &str = "all records";
 const MAX_BATCH: usize = 500;
 
 /// Identifies a record, in the order of the list: time, partition, offset.
-pub type RecordPosition = (i64, i32, i64);
+pub type RecordSortKey = (i64, i32, i64);
 
 /// The field in the query bar that the user edits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum QueryField {
+pub enum RecordFilterField {
     /// Which records.
     Where,
     Offset,
@@ -39,35 +39,35 @@ pub enum QueryField {
 
 /// A field that the user edits.
 #[derive(Debug, Clone)]
-pub struct QueryPrompt {
-    pub field: QueryField,
+pub struct RecordFilterPrompt {
+    pub field: RecordFilterField,
     pub input: Input,
 }
 
 /// The value of the shown record, in lines. It may be long, so it is broken once and not for every view.
 #[derive(Debug, Clone, Default)]
-pub struct FormattedValue {
+pub struct ValueLinesCache {
     /// The record, the width, and whether the value is raw.
-    pub cache_key: Option<(RecordPosition, u16, bool)>,
+    pub cache_key: Option<(RecordSortKey, u16, bool)>,
     /// The lines, each in parts with what they are.
-    pub lines: Vec<JsonLine>,
+    pub lines: Vec<StyledJsonLine>,
 }
 
 /// The state of the Records screen: the read request, the records that were read, and the selection.
 #[derive(Debug, Clone)]
 pub struct RecordsScreen {
     pub topic: Arc<str>,
-    pub request: ReadRequest,
+    pub request: TopicReadRequest,
     /// The condition, as the user typed it.
     pub condition: String,
     /// The start position, in words.
     pub start_label: String,
     /// The field that the user edits.
-    pub prompt: Option<QueryPrompt>,
+    pub prompt: Option<RecordFilterPrompt>,
     /// The records so far.
-    pub records: BTreeMap<RecordPosition, DisplayRecord>,
+    pub records: BTreeMap<RecordSortKey, DisplayRecord>,
     /// The list of the records; without a selection the newest is shown in follow mode, else the first.
-    pub list: ListState<RecordPosition>,
+    pub list: ListState<RecordSortKey>,
     /// The number of records that were read.
     pub read: u64,
     /// Of those, the ones that meet the condition.
@@ -87,7 +87,7 @@ pub struct RecordsScreen {
     /// The first visible line of the record.
     pub detail_line: usize,
     /// The lines of its value.
-    pub formatted: FormattedValue,
+    pub formatted: ValueLinesCache,
     /// The time of the last view, to notice that time went back.
     pub last_view_ms: u64,
     /// Only records up to this time are shown, in milliseconds since 1970 UTC, if the user views the past.
@@ -97,8 +97,11 @@ pub struct RecordsScreen {
 impl RecordsScreen {
     /// The newest records of a topic, followed.
     pub fn new(topic: &str) -> RecordsScreen {
-        let request =
-            ReadRequest { topic: topic.to_owned(), from: TailStart::Last(INITIAL_RECORDS), ..ReadRequest::default() };
+        let request = TopicReadRequest {
+            topic: topic.to_owned(),
+            from: TailStart::Last(INITIAL_RECORDS),
+            ..TopicReadRequest::default()
+        };
         RecordsScreen {
             topic: Arc::from(topic),
             request,
@@ -116,7 +119,7 @@ impl RecordsScreen {
             is_raw: false,
             is_detail_focused: false,
             detail_line: 0,
-            formatted: FormattedValue::default(),
+            formatted: ValueLinesCache::default(),
             last_view_ms: 0,
             until_ms: None,
         }
@@ -128,7 +131,7 @@ impl RecordsScreen {
     }
 
     /// How many records can be taken now.
-    pub fn capacity(&self) -> usize {
+    pub fn remaining_capacity(&self) -> usize {
         if self.is_stopped {
             return 0;
         }
@@ -137,7 +140,11 @@ impl RecordsScreen {
 
     /// Whether a search through the existing records is in progress.
     pub fn is_searching(&self) -> bool {
-        self.is_filtered() && !self.is_following() && !self.is_stopped && self.remaining > 0 && self.capacity() > 0
+        self.is_filtered()
+            && !self.is_following()
+            && !self.is_stopped
+            && self.remaining > 0
+            && self.remaining_capacity() > 0
     }
 
     /// How much of the existing records was read, in percent.
@@ -148,7 +155,7 @@ impl RecordsScreen {
     /// Drops all records before they are read again.
     pub fn reset(&mut self) {
         self.records.clear();
-        self.formatted = FormattedValue::default();
+        self.formatted = ValueLinesCache::default();
         (self.list.selected, self.detail_line) = (None, 0);
         (self.read, self.matched, self.skipped, self.remaining) = (0, 0, 0, 0);
         self.is_stopped = false;
@@ -175,12 +182,12 @@ impl RecordsScreen {
     }
 
     /// The records in the order of the list.
-    pub fn in_list_order(&self) -> Box<dyn Iterator<Item = (&RecordPosition, &DisplayRecord)> + '_> {
-        if self.is_following() { Box::new(self.visible().rev()) } else { Box::new(self.visible()) }
+    pub fn iter_in_list_order(&self) -> Box<dyn Iterator<Item = (&RecordSortKey, &DisplayRecord)> + '_> {
+        if self.is_following() { Box::new(self.visible_records().rev()) } else { Box::new(self.visible_records()) }
     }
 
     /// The visible records, in the order of time. In the past these are the older ones of those that were read.
-    fn visible(&self) -> std::collections::btree_map::Range<'_, RecordPosition, DisplayRecord> {
+    fn visible_records(&self) -> std::collections::btree_map::Range<'_, RecordSortKey, DisplayRecord> {
         match self.until_ms {
             Some(until_ms) => self.records.range(..=(until_ms, i32::MAX, i64::MAX)),
             None => self.records.range(..),
@@ -188,25 +195,25 @@ impl RecordsScreen {
     }
 
     pub fn visible_count(&self) -> usize {
-        self.visible().count()
+        self.visible_records().count()
     }
 
     /// Whether there is nothing to show.
     pub fn is_empty(&self) -> bool {
-        self.visible().next().is_none()
+        self.visible_records().next().is_none()
     }
 
     /// The selected record, if it is shown.
-    fn selected(&self) -> Option<RecordPosition> {
+    fn selected_key(&self) -> Option<RecordSortKey> {
         self.list.selected.filter(|(timestamp_ms, ..)| self.until_ms.is_none_or(|until_ms| *timestamp_ms <= until_ms))
     }
 
     /// The index of the selected record in the list.
     pub fn selected_index(&self) -> usize {
-        match self.selected() {
+        match self.selected_key() {
             None => 0,
             Some(position) if self.is_following() => {
-                self.visible().rev().take_while(|(shown, _)| **shown > position).count()
+                self.visible_records().rev().take_while(|(shown, _)| **shown > position).count()
             }
             Some(position) => self.records.range(..position).count(),
         }
@@ -215,16 +222,16 @@ impl RecordsScreen {
     /// Selects the record at an index of the list. The first index means the newest record in follow mode.
     pub fn select(&mut self, index: usize) {
         let index = index.min(self.visible_count().saturating_sub(1));
-        let position = self.in_list_order().nth(index).map(|(position, _)| *position);
+        let position = self.iter_in_list_order().nth(index).map(|(position, _)| *position);
         self.list.selected = position.filter(|_| index > 0);
         self.detail_line = 0;
     }
 
     /// The shown record, and its position.
-    pub fn current_entry(&self) -> Option<(&RecordPosition, &DisplayRecord)> {
-        match self.selected() {
+    pub fn current_entry(&self) -> Option<(&RecordSortKey, &DisplayRecord)> {
+        match self.selected_key() {
             Some(position) => self.records.get_key_value(&position),
-            None => self.in_list_order().next(),
+            None => self.iter_in_list_order().next(),
         }
     }
 
@@ -243,11 +250,15 @@ impl RecordsScreen {
     ///
     /// # Errors
     /// A few words.
-    pub fn parse_prompt(&self, prompt: &QueryPrompt, view: &ClusterView) -> Result<(ReadRequest, String), String> {
+    pub fn parse_prompt(
+        &self,
+        prompt: &RecordFilterPrompt,
+        view: &ClusterView,
+    ) -> Result<(TopicReadRequest, String), String> {
         let text = prompt.input.value().trim();
         let mut request = self.request.clone();
         let from = match prompt.field {
-            QueryField::Where => {
+            RecordFilterField::Where => {
                 request.query = query::parse(text, view.wall_ms, view.utc_offset_s)?;
                 // A search starts at the oldest record, unless the user chose a start.
                 match (
@@ -266,14 +277,14 @@ impl RecordsScreen {
                     _ => self.start_label.clone(),
                 }
             }
-            QueryField::Offset => parse_offset(text, &mut request)?,
-            QueryField::Time => parse_time(text, &mut request, view)?,
+            RecordFilterField::Offset => parse_offset(text, &mut request)?,
+            RecordFilterField::Time => parse_time(text, &mut request, view)?,
         };
         Ok((request, from))
     }
 
     /// Follows the newest records of every partition.
-    pub fn follow(&mut self) {
+    pub fn follow_newest(&mut self) {
         self.request.from = TailStart::Last(INITIAL_RECORDS);
         self.request.partitions.clear();
         self.start_label = default_start_label();
@@ -291,7 +302,7 @@ fn default_start_label() -> String {
 }
 
 /// `12,840` in every partition, `3:12840` in one, or `start`, `end`.
-fn parse_offset(text: &str, request: &mut ReadRequest) -> Result<String, String> {
+fn parse_offset(text: &str, request: &mut TopicReadRequest) -> Result<String, String> {
     let (partition, number) = text.split_once([':', '@']).map_or((None, text), |(left, right)| (Some(left), right));
     let partitions = match partition.map(|text| text.trim().parse::<i32>()) {
         None => Vec::new(),
@@ -312,7 +323,7 @@ fn parse_offset(text: &str, request: &mut ReadRequest) -> Result<String, String>
 }
 
 /// `10m` or `-10m` ago, or a time of the day.
-fn parse_time(text: &str, request: &mut ReadRequest, view: &ClusterView) -> Result<String, String> {
+fn parse_time(text: &str, request: &mut TopicReadRequest, view: &ClusterView) -> Result<String, String> {
     if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
         let joined: String = virtual_time.split_whitespace().collect();
         let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
@@ -326,7 +337,7 @@ fn parse_time(text: &str, request: &mut ReadRequest, view: &ClusterView) -> Resu
     let at_ms = query::parse_time(&ago, view.wall_ms, view.utc_offset_s)?;
     request.from = TailStart::Time(at_ms);
     let distance = u64::try_from(view.wall_ms.saturating_sub(at_ms)).unwrap_or(0);
-    Ok(format!("{} ({} before now)", format_clock(at_ms, view.utc_offset_s, 0), format_span(distance)))
+    Ok(format!("{} ({} before now)", format_time_of_day(at_ms, view.utc_offset_s, 0), format_duration(distance)))
 }
 
 #[cfg(test)]
@@ -340,78 +351,80 @@ mod tests {
 
     #[test]
     fn the_selection_stays_while_records_are_added_and_evicted() {
-        let mut messages = RecordsScreen::new("orders");
-        messages.add_batch(batch(0..10));
-        assert_eq!(messages.current_record().map(|record| record.offset), Some(9), "the newest is followed");
-        messages.select(3);
-        assert_eq!((messages.current_record().map(|record| record.offset), messages.selected_index()), (Some(6), 3));
-        messages.add_batch(batch(10..14));
-        assert_eq!((messages.current_record().map(|record| record.offset), messages.selected_index()), (Some(6), 7));
-        messages.add_batch(batch(5..12));
-        assert_eq!(messages.records.len(), 14, "none is held twice");
-        messages.add_batch(batch(14..14 + MAX_RECORDS as i64));
-        assert_eq!(messages.records.len(), MAX_RECORDS);
-        assert_eq!(messages.current_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
-        messages.select(0);
-        assert_eq!(messages.list.selected, None);
+        let mut screen = RecordsScreen::new("orders");
+        screen.add_batch(batch(0..10));
+        assert_eq!(screen.current_record().map(|record| record.offset), Some(9), "the newest is followed");
+        screen.select(3);
+        assert_eq!((screen.current_record().map(|record| record.offset), screen.selected_index()), (Some(6), 3));
+        screen.add_batch(batch(10..14));
+        assert_eq!((screen.current_record().map(|record| record.offset), screen.selected_index()), (Some(6), 7));
+        screen.add_batch(batch(5..12));
+        assert_eq!(screen.records.len(), 14, "none is held twice");
+        screen.add_batch(batch(14..14 + MAX_RECORDS as i64));
+        assert_eq!(screen.records.len(), MAX_RECORDS);
+        assert_eq!(screen.current_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
+        screen.select(0);
+        assert_eq!(screen.list.selected, None);
     }
 
     #[test]
     fn browsing_begins_with_the_oldest_and_stops_when_full() {
-        let mut messages = RecordsScreen::new("orders");
-        messages.request.from = TailStart::Start;
-        messages.add_batch(batch(0..1_900));
-        assert_eq!((messages.current_record().map(|record| record.offset), messages.capacity()), (Some(0), 100));
-        messages.add_batch(batch(1_900..MAX_RECORDS as i64));
-        assert_eq!(messages.capacity(), 0);
-        messages.select(5);
-        assert_eq!(messages.selected_index(), 5);
+        let mut screen = RecordsScreen::new("orders");
+        screen.request.from = TailStart::Start;
+        screen.add_batch(batch(0..1_900));
+        assert_eq!((screen.current_record().map(|record| record.offset), screen.remaining_capacity()), (Some(0), 100));
+        screen.add_batch(batch(1_900..MAX_RECORDS as i64));
+        assert_eq!(screen.remaining_capacity(), 0);
+        screen.select(5);
+        assert_eq!(screen.selected_index(), 5);
     }
 
     /// A search only of the newest records would find nothing, and not show why.
     #[test]
     fn a_search_reads_all_records_reports_progress_and_can_be_stopped() {
-        let mut messages = RecordsScreen::new("orders");
-        let submit = |messages: &mut RecordsScreen, text: &str| {
-            let prompt = QueryPrompt { field: QueryField::Where, input: Input::new(text.to_owned()) };
-            let read = messages.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
-            (messages.request, messages.start_label) = read;
-            messages.reset();
-            messages.request.from
+        let mut screen = RecordsScreen::new("orders");
+        let submit = |screen: &mut RecordsScreen, text: &str| {
+            let prompt = RecordFilterPrompt { field: RecordFilterField::Where, input: Input::new(text.to_owned()) };
+            let read = screen.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
+            (screen.request, screen.start_label) = read;
+            screen.reset();
+            screen.request.from
         };
-        assert_eq!(submit(&mut messages, "eu-"), TailStart::Start);
-        messages.add_batch(TailBatch { read: 250, left: 750, ..TailBatch::default() });
-        assert_eq!((messages.is_searching(), messages.percent_read()), (true, 25));
-        messages.is_stopped = true;
-        assert_eq!((messages.is_searching(), messages.capacity()), (false, 0));
-        assert_eq!(submit(&mut messages, "us-"), TailStart::Start);
-        messages.add_batch(TailBatch { read: 1_000, left: 0, ..TailBatch::default() });
-        assert_eq!((messages.is_searching(), messages.percent_read()), (false, 100), "it goes on with what comes");
+        assert_eq!(submit(&mut screen, "eu-"), TailStart::Start);
+        screen.add_batch(TailBatch { read: 250, left: 750, ..TailBatch::default() });
+        assert_eq!((screen.is_searching(), screen.percent_read()), (true, 25));
+        screen.is_stopped = true;
+        assert_eq!((screen.is_searching(), screen.remaining_capacity()), (false, 0));
+        assert_eq!(submit(&mut screen, "us-"), TailStart::Start);
+        screen.add_batch(TailBatch { read: 1_000, left: 0, ..TailBatch::default() });
+        assert_eq!((screen.is_searching(), screen.percent_read()), (false, 100), "it continues with new records");
         assert_eq!(
-            submit(&mut messages, ""),
+            submit(&mut screen, ""),
             TailStart::Last(INITIAL_RECORDS),
             "without a condition the newest are followed"
         );
-        messages.request.from = TailStart::Offset(7);
-        messages.start_label = "offset 7".to_owned();
-        assert_eq!(submit(&mut messages, "eu-"), TailStart::Offset(7), "who chose a beginning keeps it");
+        screen.request.from = TailStart::Offset(7);
+        screen.start_label = "offset 7".to_owned();
+        assert_eq!(submit(&mut screen, "eu-"), TailStart::Offset(7), "a start position that the user chose stays");
     }
 
     #[test]
     fn the_prompt_sets_the_start_position() {
-        let messages = RecordsScreen::new("orders");
+        let screen = RecordsScreen::new("orders");
         let view = ClusterView { wall_ms: 43_471_520, ..ClusterView::default() };
         let read = |field, text: &str| {
-            let prompt = QueryPrompt { field, input: Input::new(text.to_owned()) };
-            messages.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
+            let prompt = RecordFilterPrompt { field, input: Input::new(text.to_owned()) };
+            screen.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
         };
-        assert_eq!(read(QueryField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
-        assert_eq!(read(QueryField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));
-        assert_eq!(read(QueryField::Offset, "start"), Ok((TailStart::Start, vec![])));
-        assert!(read(QueryField::Offset, "x:7").is_err() && read(QueryField::Offset, "-1").is_err());
-        assert_eq!(read(QueryField::Time, "10m"), Ok((TailStart::Time(43_471_520 - 600_000), vec![])));
-        assert_eq!(read(QueryField::Time, "-10m"), read(QueryField::Time, "10m"));
-        assert_eq!(read(QueryField::Time, "12:04:31"), Ok((TailStart::Time(43_471_000), vec![])));
-        assert!(read(QueryField::Time, "later").is_err() && read(QueryField::Where, "price > 1").is_err());
+        assert_eq!(read(RecordFilterField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
+        assert_eq!(read(RecordFilterField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));
+        assert_eq!(read(RecordFilterField::Offset, "start"), Ok((TailStart::Start, vec![])));
+        assert!(read(RecordFilterField::Offset, "x:7").is_err() && read(RecordFilterField::Offset, "-1").is_err());
+        assert_eq!(read(RecordFilterField::Time, "10m"), Ok((TailStart::Time(43_471_520 - 600_000), vec![])));
+        assert_eq!(read(RecordFilterField::Time, "-10m"), read(RecordFilterField::Time, "10m"));
+        assert_eq!(read(RecordFilterField::Time, "12:04:31"), Ok((TailStart::Time(43_471_000), vec![])));
+        assert!(
+            read(RecordFilterField::Time, "later").is_err() && read(RecordFilterField::Where, "price > 1").is_err()
+        );
     }
 }

@@ -3,18 +3,18 @@
 //! Invariants: a new filter or start position reads the records again, with a [`Cmd::Read`]. Input takes effect with
 //! `↵`, and `Esc` discards it.
 
-use super::state::{QueryField, QueryPrompt, RecordsScreen};
+use super::state::{RecordFilterField, RecordFilterPrompt, RecordsScreen};
 use super::view::{self, max_scroll, row_at, rows_in_view};
-use crate::headline::sentence::HeadlineLevel;
+use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Overlay, form};
-use crate::screens::{Click, Screen, query};
+use crate::overlays::{Dialog, form};
+use crate::screens::{MouseClick, Screen, query};
 use crate::text_input::{edit_input, insert_text};
-use crate::update::{dismiss, refuse, show_toast, time};
+use crate::update::{dismiss_notices, refuse, show_toast, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
 use std::sync::Arc;
@@ -22,132 +22,133 @@ use tui_input::Input;
 
 /// Opens a topic's records.
 pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
-    let messages = RecordsScreen { last_view_ms: model.view.at_ms, ..RecordsScreen::new(topic) };
-    let read = Cmd::Read(messages.request.clone());
-    model.messages = Some(messages);
+    let screen = RecordsScreen { last_view_ms: model.view.at_ms, ..RecordsScreen::new(topic) };
+    let read = Cmd::Read(screen.request.clone());
+    model.records = Some(screen);
     vec![read]
 }
 
 /// A key of movement: along the records, or the lines of one.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    let (view, frame) = (Arc::clone(&model.view), model.frame());
-    let Some(messages) = model.messages.as_mut().filter(|_| !matches!(to, ListMove::Left | ListMove::Right)) else {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    let (view, frame) = (Arc::clone(&model.view), model.layout());
+    let Some(screen) = model.records.as_mut().filter(|_| !matches!(to, SelectionMove::Left | SelectionMove::Right))
+    else {
         return Vec::new();
     };
-    if messages.is_detail_focused {
-        let last = frame.map_or(0, |frame| max_scroll(messages, &view, frame));
-        messages.detail_line = to.apply(messages.detail_line.min(last), last + 1, 10);
+    if screen.is_detail_focused {
+        let last = frame.map_or(0, |frame| max_scroll(screen, &view, frame));
+        screen.detail_line = to.apply(screen.detail_line.min(last), last + 1, 10);
     } else {
         let page = frame.map_or(10, rows_in_view).max(1);
-        messages.select(to.apply(messages.selected_index(), messages.visible_count(), page));
+        screen.select(to.apply(screen.selected_index(), screen.visible_count(), page));
     }
     Vec::new()
 }
 
 /// Between the records and the selected one.
 pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
-    if let Some(messages) = &mut model.messages {
-        messages.is_detail_focused = !messages.is_detail_focused;
+    if let Some(screen) = &mut model.records {
+        screen.is_detail_focused = !screen.is_detail_focused;
     }
     Vec::new()
 }
 
 /// Shows values unchanged, or as JSON.
 pub(super) fn toggle_raw(model: &mut Model) -> Vec<Cmd> {
-    if let Some(messages) = &mut model.messages {
-        messages.is_raw = !messages.is_raw;
+    if let Some(screen) = &mut model.records {
+        screen.is_raw = !screen.is_raw;
     }
     Vec::new()
 }
 
 /// Opens the field for the condition.
 pub(super) fn prompt_condition(model: &mut Model) -> Vec<Cmd> {
-    let condition = model.messages.as_ref().map(|messages| messages.condition.clone());
-    open_prompt(model, QueryField::Where, condition.unwrap_or_default())
+    let condition = model.records.as_ref().map(|screen| screen.condition.clone());
+    open_prompt(model, RecordFilterField::Where, condition.unwrap_or_default())
 }
 
 /// Opens the field for the first offset.
 pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
-    open_prompt(model, QueryField::Offset, String::new())
+    open_prompt(model, RecordFilterField::Offset, String::new())
 }
 
 /// Opens the field for the first time.
 pub(super) fn prompt_time(model: &mut Model) -> Vec<Cmd> {
-    open_prompt(model, QueryField::Time, String::new())
+    open_prompt(model, RecordFilterField::Time, String::new())
 }
 
-fn open_prompt(model: &mut Model, field: QueryField, text: String) -> Vec<Cmd> {
+fn open_prompt(model: &mut Model, field: RecordFilterField, text: String) -> Vec<Cmd> {
     if !time::reject_read_in_past(model)
-        && let Some(messages) = &mut model.messages
+        && let Some(screen) = &mut model.records
     {
-        messages.prompt = Some(QueryPrompt { field, input: Input::new(text) });
+        screen.prompt = Some(RecordFilterPrompt { field, input: Input::new(text) });
     }
     Vec::new()
 }
 
 /// Opens the SQL editor for the topic, which replaces its records.
 pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
-    let topic = model.messages.as_ref().map(|messages| messages.topic.to_string());
+    let topic = model.records.as_ref().map(|screen| screen.topic.to_string());
     query::open(model, &topic.unwrap_or_default())
 }
 
 /// Reads the newest records, and follows new ones.
-pub(super) fn follow(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn follow_newest(model: &mut Model) -> Vec<Cmd> {
     if time::reject_read_in_past(model) {
         return Vec::new();
     }
-    let Some(messages) = &mut model.messages else { return Vec::new() };
-    messages.follow();
-    vec![Cmd::Read(messages.request.clone())]
+    let Some(screen) = &mut model.records else { return Vec::new() };
+    screen.follow_newest();
+    vec![Cmd::Read(screen.request.clone())]
 }
 
 /// Returns to the present; in the present to the newest records.
-pub(super) fn go_live(model: &mut Model) -> Vec<Cmd> {
-    if model.past.is_some() || model.view.is_past() { time::go_live(model) } else { follow(model) }
+pub(super) fn go_to_newest(model: &mut Model) -> Vec<Cmd> {
+    if model.past.is_some() || model.view.is_past() { time::go_to_present(model) } else { follow_newest(model) }
 }
 
 /// Copies the record's value.
 pub(super) fn copy_value(model: &mut Model) -> Vec<Cmd> {
-    let value = model.messages.as_ref().and_then(|messages| messages.current_record()?.value.clone());
+    let value = model.records.as_ref().and_then(|screen| screen.current_record()?.value.clone());
     value.map(Cmd::Copy).into_iter().collect()
 }
 
 /// One step up: stops a search; then from the record to the list, to the newest record, to the topics.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
         return Vec::new();
     }
-    let Some(messages) = &mut model.messages else { return Vec::new() };
-    if messages.is_searching() {
-        messages.is_stopped = true;
+    let Some(screen) = &mut model.records else { return Vec::new() };
+    if screen.is_searching() {
+        screen.is_stopped = true;
         return vec![Cmd::StopReading];
     }
-    if messages.is_detail_focused {
-        messages.is_detail_focused = false;
-    } else if messages.list.selected.is_some() {
-        messages.select(0);
+    if screen.is_detail_focused {
+        screen.is_detail_focused = false;
+    } else if screen.list.selected.is_some() {
+        screen.select(0);
     } else {
-        model.messages = None;
+        model.records = None;
         return vec![Cmd::CloseTail];
     }
     Vec::new()
 }
 
 /// Opens the form with the selected record.
-pub(super) fn resend(model: &mut Model) -> Vec<Cmd> {
-    let Some(messages) = &model.messages else { return Vec::new() };
-    let Some(record) = messages.current_record().cloned() else { return Vec::new() };
-    let topic = messages.topic.to_string();
+pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
+    let Some(screen) = &model.records else { return Vec::new() };
+    let Some(record) = screen.current_record().cloned() else { return Vec::new() };
+    let topic = screen.topic.to_string();
     open_form(model, &topic, &record)
 }
 
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
 pub(super) fn resend_dead_letter(model: &mut Model) -> Vec<Cmd> {
-    let Some(record) = model.messages.as_ref().and_then(RecordsScreen::current_record) else { return Vec::new() };
+    let Some(record) = model.records.as_ref().and_then(RecordsScreen::current_record) else { return Vec::new() };
     let headers = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
         let text = "This record does not say where it came from: its headers name no topic.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, text, "r sends one like it.".to_owned());
+        show_toast(model, HeadlineSeverity::Notice, text, "r sends one like it.".to_owned());
         return Vec::new();
     };
     let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
@@ -160,13 +161,13 @@ fn open_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd>
         return refuse(model, "This record holds bytes that are no text: it cannot be sent from here.");
     }
     let form = form::TopicForm::resend(topic, record, &model.view);
-    model.overlays.push(Overlay::Form(Box::new(form)));
+    model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
 }
 
 /// A key while the user edits a field of the query bar.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    model.messages.as_ref()?.prompt.as_ref()?;
+    model.records.as_ref()?.prompt.as_ref()?;
     Some(on_prompt_key(model, key))
 }
 
@@ -176,20 +177,20 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
         return Vec::new();
     }
     let view = Arc::clone(&model.view);
-    let Some(messages) = &mut model.messages else { return Vec::new() };
-    let Some(prompt) = &mut messages.prompt else { return Vec::new() };
+    let Some(screen) = &mut model.records else { return Vec::new() };
+    let Some(prompt) = &mut screen.prompt else { return Vec::new() };
     match key.code {
-        KeyCode::Esc => messages.prompt = None,
+        KeyCode::Esc => screen.prompt = None,
         KeyCode::Enter => {
             let prompt = prompt.clone();
             // An invalid text stays in the field, and the bar shows the error.
-            let Ok((request, from)) = messages.parse_prompt(&prompt, &view) else { return Vec::new() };
-            if prompt.field == QueryField::Where {
-                messages.condition = prompt.input.value().trim().to_owned();
+            let Ok((request, from)) = screen.parse_prompt(&prompt, &view) else { return Vec::new() };
+            if prompt.field == RecordFilterField::Where {
+                screen.condition = prompt.input.value().trim().to_owned();
             }
-            (messages.request, messages.start_label, messages.prompt) = (request, from, None);
-            messages.reset();
-            return vec![Cmd::Read(messages.request.clone())];
+            (screen.request, screen.start_label, screen.prompt) = (request, from, None);
+            screen.reset();
+            return vec![Cmd::Read(screen.request.clone())];
         }
         _ => {
             edit_input(&mut prompt.input, key);
@@ -200,42 +201,42 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
 
 /// Pastes text into the field that the user edits.
 pub(super) fn on_paste(model: &mut Model, text: &str) {
-    if let Some(prompt) = model.messages.as_mut().and_then(|messages| messages.prompt.as_mut()) {
+    if let Some(prompt) = model.records.as_mut().and_then(|screen| screen.prompt.as_mut()) {
         insert_text(&mut prompt.input, text.lines().next().unwrap_or_default());
     }
 }
 
 /// A click selects a record, or gives the keys to the selected one.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
-    let messages = model.messages.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
-    let index = row_at(messages, frame, click.at);
-    messages.is_detail_focused = index.is_none();
-    index.into_iter().for_each(|index| messages.select(index));
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
+    let screen = model.records.as_mut().filter(|_| click.at.1 >= frame.body.y)?;
+    let index = row_at(screen, frame, click.at);
+    screen.is_detail_focused = index.is_none();
+    index.into_iter().for_each(|index| screen.select(index));
     Some(Vec::new())
 }
 
 /// Breaks the shown value into lines again, if it or its width changed.
-pub(crate) fn refresh_value(model: &mut Model) {
-    let frame = model.frame().filter(|_| model.screen == Screen::Topics);
-    if let (Some(frame), Some(messages)) = (frame, &mut model.messages) {
-        view::refresh_value(messages, frame);
+pub(crate) fn rewrap_value(model: &mut Model) {
+    let frame = model.layout().filter(|_| model.screen == Screen::Topics);
+    if let (Some(frame), Some(screen)) = (frame, &mut model.records) {
+        view::rewrap_value(screen, frame);
     }
 }
 
 /// A new view. If time went back, the records are no longer valid and are read again.
 pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
-    let Some(messages) = &mut model.messages else { return Vec::new() };
-    messages.until_ms = model.past.map(|_| model.view.wall_ms);
+    let Some(screen) = &mut model.records else { return Vec::new() };
+    screen.until_ms = model.past.map(|_| model.view.wall_ms);
     if model.past.is_some() {
         // The user views the past, but the cluster did not go back.
         return Vec::new();
     }
-    let went_back = at_ms < messages.last_view_ms;
-    messages.last_view_ms = at_ms;
+    let went_back = at_ms < screen.last_view_ms;
+    screen.last_view_ms = at_ms;
     if !went_back {
         return Vec::new();
     }
-    messages.reset();
-    vec![Cmd::Read(messages.request.clone())]
+    screen.reset();
+    vec![Cmd::Read(screen.request.clone())]
 }

@@ -12,20 +12,20 @@
 //! Not here: reading and filters (`cluster`), and keys (`update`).
 
 use super::keys;
-use super::state::{FormattedValue, QueryField, RecordsScreen};
-use crate::keymap::KeyTable;
-use crate::layout::{FrameLayout, WidthClass};
+use super::state::{RecordFilterField, RecordsScreen, ValueLinesCache};
+use crate::keymap::ScreenKeymap;
+use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{index_at_row, visible_range};
 use crate::model::Model;
-use crate::numbers::{format_clock, format_count, format_offset, format_span, format_time};
+use crate::numbers::{format_count, format_duration, format_offset, format_time, format_time_of_day};
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
-use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
+use crate::theme::{BackgroundRole, ColorRole};
+use crate::widgets::hints::KeyHintRow;
 use crate::widgets::json;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::{glyphs, overlays};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, PartitionView, ReplicaRole};
+use kafkarium_observer::view::{ClusterView, PartitionView, ReplicaStatus};
 use ratatui::layout::Rect;
 
 /// A record whose value is null.
@@ -35,9 +35,9 @@ const TOMBSTONE: &str = "∅";
 const GAP_ROWS: usize = 12;
 
 /// The areas of the list and the record, below the query bar.
-fn areas(frame: FrameLayout) -> (Rect, Rect) {
+fn areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = Rect { y: frame.body.y + 1, height: frame.body.height.saturating_sub(1), ..frame.body };
-    if frame.width >= WidthClass::Full {
+    if frame.width >= WidthBreakpoint::Full {
         let cells = body.width * 57 / 100;
         let detail = Rect { x: body.x + cells, width: body.width - cells, ..body };
         (Rect { width: cells, ..body }, detail)
@@ -48,45 +48,45 @@ fn areas(frame: FrameLayout) -> (Rect, Rect) {
 }
 
 /// The number of records in the list.
-pub(super) fn rows_in_view(frame: FrameLayout) -> usize {
+pub(super) fn rows_in_view(frame: ScreenLayout) -> usize {
     usize::from(areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the record in a row of the terminal; `None` outside the list.
-pub(super) fn row_at(messages: &RecordsScreen, frame: FrameLayout, (x, y): (u16, u16)) -> Option<usize> {
+pub(super) fn row_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
     let (list, capacity) = (areas(frame).0, rows_in_view(frame));
     let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
-    index_at_row(row, first_row(messages, capacity), capacity, messages.records.len())
+    index_at_row(row, first_row(screen, capacity), capacity, screen.records.len())
 }
 
-fn first_row(messages: &RecordsScreen, capacity: usize) -> usize {
-    visible_range(0, messages.selected_index(), capacity, messages.visible_count()).first
+fn first_row(screen: &RecordsScreen, capacity: usize) -> usize {
+    visible_range(0, screen.selected_index(), capacity, screen.visible_count()).first
 }
 
 /// The area for a form beside the list on a wide terminal, so that both are visible.
-pub fn form_area(frame: FrameLayout) -> Option<Rect> {
-    (frame.width >= WidthClass::Full).then(|| areas(frame).1)
+pub fn form_area(frame: ScreenLayout) -> Option<Rect> {
+    (frame.width >= WidthBreakpoint::Full).then(|| areas(frame).1)
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
-    let Some(messages) = &model.messages else { return };
-    let validation = draw_query_bar(pen, messages, view, Rect { height: 1, ..frame.body });
+    let Some(screen) = &model.records else { return };
+    let validation = draw_query_bar(pen, screen, view, Rect { height: 1, ..frame.body });
     let (list, detail) = areas(frame);
-    let (glyph, role, word) = match (messages.is_following(), messages.list.selected, messages.capacity()) {
-        _ if messages.is_stopped => (glyphs::HALTED, ColorRole::Lag, "stopped: f follows"),
+    let (glyph, role, word) = match (screen.is_following(), screen.list.selected, screen.remaining_capacity()) {
+        _ if screen.is_stopped => (glyphs::HALTED, ColorRole::Lag, "stopped: f follows"),
         (true, None, _) => (glyphs::ALIVE, ColorRole::Sync, "following"),
         (true, Some(_), _) => (glyphs::HALTED, ColorRole::Lag, "held"),
         (false, _, 0) => (glyphs::HALTED, ColorRole::Lag, "full: o continues"),
         (false, ..) => (glyphs::ALIVE, ColorRole::Sync, "reading"),
     };
-    let order = if messages.is_following() { "newest first   " } else { "oldest first   " };
-    let facts = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
-    let inside = draw_panel(pen, list, &messages.topic, &facts, !messages.is_detail_focused, frame);
-    draw_list(pen, messages, view, inside);
-    if let Some(record) = messages.current_record() {
-        draw_record_panel(pen, messages, record, view, detail, frame);
+    let order = if screen.is_following() { "newest first   " } else { "oldest first   " };
+    let details = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
+    let inside = draw_panel(pen, list, &screen.topic, &details, !screen.is_detail_focused, frame);
+    draw_list(pen, screen, view, inside);
+    if let Some(record) = screen.current_record() {
+        draw_record_panel(pen, screen, record, view, detail, frame);
     }
     if let Some((text, role)) = validation {
         draw_validation(
@@ -101,7 +101,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// The verdict on the typed text, if it does not fit beside it: below the bar, over the list.
 fn draw_validation(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
-        pen.clear(Rect { y, height: 1, ..area }, Background::Raised);
+        pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Raised);
         pen.text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
     }
 }
@@ -109,48 +109,48 @@ fn draw_validation(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
 /// The shown record.
 fn draw_record_panel(
     pen: &mut Pen<'_>,
-    messages: &RecordsScreen,
+    screen: &RecordsScreen,
     record: &DisplayRecord,
     view: &ClusterView,
     area: Rect,
-    frame: FrameLayout,
+    frame: ScreenLayout,
 ) {
     let theme = pen.theme;
-    let title = format!("{}-{} @ {}", messages.topic, record.partition, format_offset(record.offset));
-    let (now, other) = if messages.is_raw { ("as it came   ", " json") } else { ("json   ", " as it came") };
-    let facts = [
+    let title = format!("{}-{} @ {}", screen.topic, record.partition, format_offset(record.offset));
+    let (now, other) = if screen.is_raw { ("as it came   ", " json") } else { ("json   ", " as it came") };
+    let details = [
         styled(now, theme.fg(ColorRole::Dim)),
         styled("v", theme.bold(ColorRole::Focus)),
         styled(other, theme.fg(ColorRole::Dim)),
     ];
-    let inside = draw_panel(pen, area, &title, &facts, messages.is_detail_focused, frame);
-    draw_detail(pen, messages, record, view, inside);
+    let inside = draw_panel(pen, area, &title, &details, screen.is_detail_focused, frame);
+    draw_detail(pen, screen, record, view, inside);
 }
 
 /// The request, or the edited field with its verdict. Returns the verdict if there is no room for it in the bar.
 fn draw_query_bar(
     pen: &mut Pen<'_>,
-    messages: &RecordsScreen,
+    screen: &RecordsScreen,
     view: &ClusterView,
     area: Rect,
 ) -> Option<(String, ColorRole)> {
     let theme = pen.theme;
-    pen.set_background(area, Background::Raised);
+    pen.set_background(area, BackgroundRole::Raised);
     let (mut x, y, end) = (area.x + 1, area.y, area.right().saturating_sub(1));
-    if let Some(prompt) = &messages.prompt {
+    if let Some(prompt) = &screen.prompt {
         let (label, help) = match prompt.field {
-            QueryField::Where => (
+            RecordFilterField::Where => (
                 "where ",
                 "key ~ \"eu-\" and value.total > 100, partition = 2, time > -5m, header.source = web, or just text",
             ),
-            QueryField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
-            QueryField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
-            QueryField::Time => ("time ", "10m ago, or 12:04:31"),
+            RecordFilterField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
+            RecordFilterField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
+            RecordFilterField::Time => ("time ", "10m ago, or 12:04:31"),
         };
         x = pen.text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
         let cells = (area.width / 2).min(end.saturating_sub(x));
         x = overlays::draw_input(pen, x, y, cells, &prompt.input, true) + 1;
-        let (text, role) = match messages.parse_prompt(prompt, view) {
+        let (text, role) = match screen.parse_prompt(prompt, view) {
             _ if prompt.input.value().trim().is_empty() => (help.to_owned(), ColorRole::Dim),
             Ok(_) => (format!("{} {} reads", glyphs::DONE, glyphs::ENTER), ColorRole::Sync),
             Err(reason) => (format!("{} {reason}", glyphs::DEAD), ColorRole::Dead),
@@ -161,17 +161,17 @@ fn draw_query_bar(
         pen.text(x, y, end.saturating_sub(x), &text, theme.fg(role));
         return None;
     }
-    let (role, status) = format_progress(messages);
+    let (role, status) = format_progress(screen);
     let status = [styled(status, theme.fg(role))];
     let until = pen.styled_text_right(x, end, y, &status).saturating_sub(2);
-    let partitions = match &messages.request.partitions[..] {
+    let partitions = match &screen.request.partitions[..] {
         [] => "all".to_owned(),
         some => some.iter().map(i32::to_string).collect::<Vec<_>>().join(","),
     };
-    let condition = if messages.condition.is_empty() { "everything" } else { &messages.condition };
-    let view_as = if messages.is_raw { "text" } else { "json" };
+    let condition = if screen.condition.is_empty() { "everything" } else { &screen.condition };
+    let view_as = if screen.is_raw { "text" } else { "json" };
     for (label, value) in
-        [("from ", &*messages.start_label), ("partitions ", &*partitions), ("where ", condition), ("as ", view_as)]
+        [("from ", &*screen.start_label), ("partitions ", &*partitions), ("where ", condition), ("as ", view_as)]
     {
         if x + width(label) + 3 > until {
             break;
@@ -189,28 +189,28 @@ fn draw_query_bar(
 }
 
 /// `412 match of 71,204 read`, or why there are no records.
-fn format_progress(messages: &RecordsScreen) -> (ColorRole, String) {
-    if !messages.error.is_empty() {
-        return (ColorRole::Dead, format!("{} {}", glyphs::ATTENTION, messages.error));
+fn format_progress(screen: &RecordsScreen) -> (ColorRole, String) {
+    if !screen.error.is_empty() {
+        return (ColorRole::Dead, format!("{} {}", glyphs::ATTENTION, screen.error));
     }
-    let read = format_count(messages.read);
-    let mut text = if messages.is_filtered() {
-        format!("{} {} match of {read} read", glyphs::DONE, format_count(messages.matched))
+    let read = format_count(screen.read);
+    let mut text = if screen.is_filtered() {
+        format!("{} {} match of {read} read", glyphs::DONE, format_count(screen.matched))
     } else {
         format!("{} {read} read", glyphs::DONE)
     };
-    if messages.is_searching() {
-        text.push_str(&format!(", {} %   Esc stops", messages.percent_read()));
-    } else if messages.is_stopped {
-        text.push_str(&format!(", stopped at {} %", messages.percent_read()));
+    if screen.is_searching() {
+        text.push_str(&format!(", {} %   Esc stops", screen.percent_read()));
+    } else if screen.is_stopped {
+        text.push_str(&format!(", stopped at {} %", screen.percent_read()));
     }
-    if messages.skipped > 0 {
-        text.push_str(&format!(", {} came too fast", format_count(messages.skipped)));
+    if screen.skipped > 0 {
+        text.push_str(&format!(", {} came too fast", format_count(screen.skipped)));
     }
-    (if messages.skipped > 0 { ColorRole::Lag } else { ColorRole::Sync }, text)
+    (if screen.skipped > 0 { ColorRole::Lag } else { ColorRole::Sync }, text)
 }
 
-fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, area: Rect) {
+fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     if area.height == 0 {
         return;
@@ -225,12 +225,12 @@ fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, ar
     for (x, head) in [(time_at, "TIME"), (key_at, "KEY"), (value_at, "VALUE")] {
         pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
     }
-    if messages.is_empty() {
-        let text = if messages.until_ms.is_some() {
+    if screen.is_empty() {
+        let text = if screen.until_ms.is_some() {
             "No record of this moment was read while it was the present: not recorded."
-        } else if messages.is_searching() {
+        } else if screen.is_searching() {
             "No record meets the condition so far: all records are read, the oldest first."
-        } else if messages.is_filtered() {
+        } else if screen.is_filtered() {
             "No record meets the condition so far. / changes it, o and t begin elsewhere."
         } else {
             "No record yet. Records appear when they are committed. p sends one."
@@ -239,13 +239,13 @@ fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, ar
         return;
     }
     let rows = usize::from(area.height - 1);
-    let chosen = messages.selected_index();
-    let shown = visible_range(0, chosen, rows, messages.visible_count());
-    let listed = messages.in_list_order().enumerate().skip(shown.first).take(shown.count);
-    pen.more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
+    let chosen = screen.selected_index();
+    let shown = visible_range(0, chosen, rows, screen.visible_count());
+    let listed = screen.iter_in_list_order().enumerate().skip(shown.first).take(shown.count);
+    pen.draw_more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
         if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
         let (glyph, role) = match record.value {
             Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
@@ -271,30 +271,30 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
         .and_then(|ms| u64::try_from(ms).ok());
     match since {
         Some(at_ms) if view.host.world.is_some() => format_time(view, at_ms, 3),
-        _ => format_clock(timestamp_ms, view.utc_offset_s, 3),
+        _ => format_time_of_day(timestamp_ms, view.utc_offset_s, 3),
     }
 }
 
 /// The first line of the record when its last one is visible.
-pub(super) fn max_scroll(messages: &RecordsScreen, view: &ClusterView, frame: FrameLayout) -> usize {
-    let Some(record) = messages.current_record() else { return 0 };
+pub(super) fn max_scroll(screen: &RecordsScreen, view: &ClusterView, frame: ScreenLayout) -> usize {
+    let Some(record) = screen.current_record() else { return 0 };
     let rows = usize::from(areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
-    detail_line_count(messages, record, view, rows).saturating_sub(rows)
+    detail_line_count(screen, record, view, rows).saturating_sub(rows)
 }
 
 /// The number of lines of the record, if this many rows show it.
-fn detail_line_count(messages: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, rows: usize) -> usize {
+fn detail_line_count(screen: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, rows: usize) -> usize {
     let gap = usize::from(rows >= GAP_ROWS);
-    let replica_rows = if record_placement(messages, view).is_some() { gap + 2 } else { 0 };
-    2 + usize::from(!record.headers.is_empty()) + gap + messages.formatted.lines.len() + replica_rows
+    let replica_rows = if record_partition(screen, view).is_some() { gap + 2 } else { 0 };
+    2 + usize::from(!record.headers.is_empty()) + gap + screen.formatted.lines.len() + replica_rows
 }
 
 /// The replicas of the record's partition, if the view has them.
-fn record_placement<'view>(messages: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
-    view.partition.as_ref().filter(|place| messages.current_partition().as_ref() == Some(&place.row.name))
+fn record_partition<'view>(screen: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
+    view.partition.as_ref().filter(|partition| screen.current_partition().as_ref() == Some(&partition.row.name))
 }
 
-fn draw_detail(pen: &mut Pen<'_>, messages: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, area: Rect) {
+fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let mut lines: Vec<Vec<StyledText<'static>>> = Vec::new();
     let labelled = |label: &str, text: String, style| {
@@ -304,7 +304,7 @@ fn draw_detail(pen: &mut Pen<'_>, messages: &RecordsScreen, record: &DisplayReco
     lines.push(labelled("key", key, theme.bold(ColorRole::Client)));
     let age = u64::try_from(view.wall_ms.saturating_sub(record.timestamp_ms)).unwrap_or(0);
     let mut time = labelled("time", format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Text));
-    time.push(styled(format!("   {} ago", format_span(age)), theme.fg(ColorRole::Dim)));
+    time.push(styled(format!("   {} ago", format_duration(age)), theme.fg(ColorRole::Dim)));
     if record.leader_epoch >= 0 {
         time.push(styled("   epoch ", theme.fg(ColorRole::Dim)));
         time.push(styled(record.leader_epoch.to_string(), theme.fg(ColorRole::Text)));
@@ -322,45 +322,45 @@ fn draw_detail(pen: &mut Pen<'_>, messages: &RecordsScreen, record: &DisplayReco
     let gap = usize::from(area.height) >= GAP_ROWS;
     lines.extend(gap.then(Vec::new));
     // Only the visible lines of the value are converted: it may have thousands.
-    let (before, value) = (lines.len(), &messages.formatted.lines);
-    if let Some(place) = record_placement(messages, view) {
+    let (before, value) = (lines.len(), &screen.formatted.lines);
+    if let Some(partition) = record_partition(screen, view) {
         lines.extend(gap.then(Vec::new));
-        lines.push(replica_pieces(pen, place, record.offset));
-        lines.push(group_pieces(pen, place, record.offset));
+        lines.push(replicas_text(pen, partition, record.offset));
+        lines.push(groups_text(pen, partition, record.offset));
     }
     let all = lines.len() + value.len();
-    debug_assert_eq!(all, detail_line_count(messages, record, view, usize::from(area.height)));
-    let skip = messages.detail_line.min(all.saturating_sub(usize::from(area.height)));
-    for (y, place) in (area.y..area.bottom()).zip(skip..all) {
-        match place.checked_sub(before).and_then(|place| value.get(place)) {
+    debug_assert_eq!(all, detail_line_count(screen, record, view, usize::from(area.height)));
+    let skip = screen.detail_line.min(all.saturating_sub(usize::from(area.height)));
+    for (y, partition) in (area.y..area.bottom()).zip(skip..all) {
+        match partition.checked_sub(before).and_then(|partition| value.get(partition)) {
             Some(line) => {
                 let pieces = line.iter().map(|(role, text)| styled(to_single_line(text), theme.fg(*role)));
                 pen.styled_text(area.x, y, area.width, &pieces.collect::<Vec<_>>())
             }
-            None if place < before => pen.styled_text(area.x, y, area.width, &lines[place]),
-            None => pen.styled_text(area.x, y, area.width, &lines[place - value.len()]),
+            None if partition < before => pen.styled_text(area.x, y, area.width, &lines[partition]),
+            None => pen.styled_text(area.x, y, area.width, &lines[partition - value.len()]),
         };
     }
     let left = all - skip;
     if left > usize::from(area.height) && area.height > 3 {
         let text = format!(" … {} more lines ", left - usize::from(area.height) + 1);
         let y = area.bottom() - 1;
-        pen.repeat(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
+        pen.repeat_glyph(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
         pen.text(area.x, y, area.width, &text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Breaks the shown value into lines again, if it or its width has changed.
-pub(super) fn refresh_value(messages: &mut RecordsScreen, frame: FrameLayout) {
+pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
     let cells = areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
-    let Some((position, record)) = messages.current_entry() else { return };
-    let cache_key = Some((*position, cells, messages.is_raw));
-    if messages.formatted.cache_key != cache_key {
-        messages.formatted = FormattedValue { cache_key, lines: format_value(record, messages.is_raw, cells) };
+    let Some((position, record)) = screen.current_entry() else { return };
+    let cache_key = Some((*position, cells, screen.is_raw));
+    if screen.formatted.cache_key != cache_key {
+        screen.formatted = ValueLinesCache { cache_key, lines: format_value(record, screen.is_raw, cells) };
     }
 }
 
-fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::JsonLine> {
+fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::StyledJsonLine> {
     let Some(value) = &record.value else {
         return vec![vec![(ColorRole::Dim, "∅ tombstone: deletes this key when the topic is compacted".to_owned())]];
     };
@@ -369,19 +369,19 @@ fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::J
 }
 
 /// The brokers that have the record.
-fn replica_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn replicas_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
-    for replica in &place.row.replicas {
+    for replica in &partition.row.replicas {
         // It was read, so it is committed: every in-sync replica has it, even if its last known log end is older.
-        let is_down = matches!(replica.role, ReplicaRole::Dead | ReplicaRole::LastComplete);
+        let is_down = matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete);
         let is_in_log = replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
         let has = is_in_log || (replica.in_isr && !is_down && replica.log_start <= record);
         let (glyph, role) = match replica.role {
             _ if !has => (glyphs::DEAD, ColorRole::Dead),
-            ReplicaRole::Leader => (glyphs::LEADER, ColorRole::Lead),
+            ReplicaStatus::Leader => (glyphs::LEADER, ColorRole::Lead),
             _ if is_down => (glyphs::LAST_COPY, ColorRole::Dead),
-            ReplicaRole::Suspended => (glyphs::HALTED, ColorRole::Lag),
+            ReplicaStatus::Suspended => (glyphs::HALTED, ColorRole::Lag),
             _ if replica.in_isr => (glyphs::ALIVE, ColorRole::Sync),
             _ => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
         };
@@ -396,13 +396,13 @@ fn replica_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<Styl
 }
 
 /// The groups that have read the record.
-fn group_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn groups_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
-    if place.groups.is_empty() {
+    if partition.groups.is_empty() {
         pieces.push(styled("no group that commits", theme.fg(ColorRole::Dim)));
     }
-    for (group, committed) in &place.groups {
+    for (group, committed) in &partition.groups {
         let (text, role) = if *committed > record {
             (format!("{group} {}   ", glyphs::DONE), ColorRole::Sync)
         } else {
@@ -414,10 +414,10 @@ fn group_pieces(pen: &Pen<'_>, place: &PartitionView, record: i64) -> Vec<Styled
 }
 
 /// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    let row = HintRow::begin(pen, frame);
-    if model.messages.as_ref().is_some_and(|messages| messages.prompt.is_some()) {
+pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
+    let row = KeyHintRow::begin(pen, frame);
+    if model.records.as_ref().is_some_and(|screen| screen.prompt.is_some()) {
         return row.draw_keys(pen, &[(glyphs::ENTER, "read"), ("Esc", "leave it")]);
     }
-    row.draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
+    row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

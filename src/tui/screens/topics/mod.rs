@@ -9,18 +9,18 @@ mod view;
 pub use state::TopicsScreen;
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{KeyTable, key};
-use kafkarium_observer::view::TopicsRequest;
+use crate::keymap::{ScreenKeymap, key};
+use kafkarium_observer::view::TopicsViewRequest;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Topics screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
     tab: key("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         let TopicsScreen { list, internal, sort, .. } = &model.topics;
-        want.topics = Some(TopicsRequest {
+        want.topics = Some(TopicsViewRequest {
             first_row: list.first,
             row_count: want.row_count,
             selected: list.selected.clone(),
@@ -31,7 +31,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
         });
     },
     on_view: update::on_view,
-    on_cluster_change: |model| (model.topics, model.messages, model.query) = (TopicsScreen::default(), None, None),
+    on_cluster_change: |model| (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None),
     on_key: |model, key| model.topics.list.on_key(key).then(Vec::new),
     on_paste: |model, text| model.topics.list.on_paste(text),
     filter_prompt: view::filter_prompt,

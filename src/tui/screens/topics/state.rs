@@ -21,8 +21,8 @@ pub struct TopicsScreen {
 }
 
 impl TopicsScreen {
-    /// The place of the selected setting.
+    /// The index of the selected setting.
     pub fn setting_index(&self, detail: &TopicDetail) -> usize {
-        self.settings.index_among(detail.settings.iter().map(|setting| &setting.name))
+        self.settings.selected_index_in(detail.settings.iter().map(|setting| &setting.name))
     }
 }

@@ -4,25 +4,26 @@
 //! runs.
 
 use super::view::{row_at, rows_in_view};
-use crate::layout::FrameLayout;
-use crate::list::ListMove;
+use crate::layout::ScreenLayout;
+use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Overlay, form};
-use crate::screens::{Click, Screen, cluster, query, records};
-use crate::update::{changes, dismiss, open_topic_form, reject_if_read_only};
+use crate::overlays::{Dialog, form};
+use crate::screens::{MouseClick, Screen, cluster, query, records};
+use crate::update::{changes, dismiss_notices, open_topic_form, reject_if_read_only};
 use kafkarium_observer::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
 use std::sync::Arc;
 
 /// A key of movement, in the topics or the settings of one.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
-    let Some(topics) = view.topics.as_ref().filter(|_| !matches!(to, ListMove::Left | ListMove::Right)) else {
+    let Some(topics) = view.topics.as_ref().filter(|_| !matches!(to, SelectionMove::Left | SelectionMove::Right))
+    else {
         return Vec::new();
     };
     if model.topics.is_settings_focused {
         let settings = topics.detail.iter().flat_map(|detail| &detail.settings);
-        model.topics.settings.move_among(to, settings.map(|setting| setting.name).collect(), 10);
+        model.topics.settings.move_within(to, settings.map(|setting| setting.name).collect(), 10);
     } else {
         let index = to.apply(model.topics.list.index, topics.total, visible_rows(model, topics));
         select_topic(model, topics, index);
@@ -32,17 +33,17 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
 
 /// The number of visible topics.
 fn visible_rows(model: &Model, topics: &TopicsView) -> usize {
-    model.frame().map_or(10, |frame| rows_in_view(topics, frame)).max(1)
+    model.layout().map_or(10, |frame| rows_in_view(topics, frame)).max(1)
 }
 
 fn select_topic(model: &mut Model, topics: &TopicsView, index: usize) {
     let capacity = visible_rows(model, topics);
-    model.topics.list.select(index, name_at(topics, index));
+    model.topics.list.select(index, topic_name_at(topics, index));
     model.topics.list.scroll_to_selection(topics.total, capacity, |_| true);
 }
 
 /// The name of the topic at an index, if the view has it.
-fn name_at(topics: &TopicsView, index: usize) -> Option<Arc<str>> {
+fn topic_name_at(topics: &TopicsView, index: usize) -> Option<Arc<str>> {
     topics.rows.get(index.checked_sub(topics.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
@@ -53,14 +54,14 @@ fn selected_topic(model: &Model) -> Option<Arc<str>> {
 }
 
 /// Its settings, if the view has them.
-fn detail_of_selected(model: &Model) -> Option<&TopicDetail> {
+fn selected_topic_detail(model: &Model) -> Option<&TopicDetail> {
     let detail = model.view.topics.as_ref()?.detail.as_deref()?;
     (Some(&detail.row.name) == selected_topic(model).as_ref()).then_some(detail)
 }
 
 /// One step up: from the settings to the topics, then removes the filter, then opens the Cluster screen.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
     } else if model.topics.is_settings_focused {
         model.topics.is_settings_focused = false;
     } else if model.topics.list.filter.is_empty() {
@@ -92,7 +93,7 @@ pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
     query::open(model, topic.as_deref().unwrap_or_default())
 }
 
-/// Deletes it, after a question.
+/// Deletes the selected topic, after a confirmation.
 pub(super) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     selected_topic(model).map(|name| Cmd::Run(format!("topic delete {name}"))).into_iter().collect()
 }
@@ -122,7 +123,7 @@ pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.topics.list.open_filter();
+    model.topics.list.start_filter_input();
     Vec::new()
 }
 
@@ -135,20 +136,20 @@ pub(super) fn edit_topic(model: &mut Model) -> Vec<Cmd> {
     if view.topics.as_ref().is_none_or(|topics| topics.total == 0) {
         return open_topic_form(model);
     }
-    let Some(detail) = detail_of_selected(model) else {
+    let Some(detail) = selected_topic_detail(model) else {
         model.topics.is_edit_pending = true;
         return Vec::new();
     };
     let setting = detail.settings.get(model.topics.setting_index(detail)).filter(|_| model.topics.is_settings_focused);
     let line = setting.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default()));
-    let form = form::TopicForm::alter(detail, line.as_deref(), &view);
-    model.overlays.push(Overlay::Form(Box::new(form)));
+    let form = form::TopicForm::for_alter(detail, line.as_deref(), &view);
+    model.overlays.push(Dialog::Form(Box::new(form)));
     Vec::new()
 }
 
 /// Opens the other actions on it.
 pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    let Some(detail) = detail_of_selected(model) else { return Vec::new() };
+    let Some(detail) = selected_topic_detail(model) else { return Vec::new() };
     let name = &detail.row.name;
     let mut items = vec![
         changes::menu_item('i', "describe", "partitions with leaders and offsets", format!("topic describe {name}")),
@@ -182,7 +183,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A click selects a row; a double click opens it.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     let topics = view.topics.as_ref()?;
     let index = row_at(model, topics, frame, click.at.1)?;
@@ -198,13 +199,13 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let Some(topics) = &view.topics else { return cmds };
     let list = &mut model.topics.list;
     if list.is_item_pending {
-        list.select(list.index, name_at(topics, list.index));
+        list.select(list.index, topic_name_at(topics, list.index));
     } else if let Some(detail) = &topics.detail {
         list.select(topics.selected_index, Some(Arc::clone(&detail.row.name)));
     }
     if std::mem::take(&mut model.topics.is_edit_pending)
         && model.overlays.is_empty()
-        && detail_of_selected(model).is_some()
+        && selected_topic_detail(model).is_some()
     {
         edit_topic(model);
     }

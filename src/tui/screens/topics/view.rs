@@ -13,13 +13,13 @@
 //! Not here: keys (`update`) and the form for changes (`overlays::form`).
 
 use crate::glyphs;
-use crate::layout::FrameLayout;
+use crate::layout::ScreenLayout;
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
-use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_span, format_offset, plural};
+use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_duration, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
@@ -71,7 +71,7 @@ fn fitting_columns(cells: u16) -> (Vec<(TopicColumn, &'static str, u16)>, u16) {
 }
 
 /// The area of the list with its border (none on a narrow terminal), and that of the settings.
-fn areas(topics: &TopicsView, frame: FrameLayout) -> (Rect, Rect) {
+fn areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
     let edge = if has_borders(frame) { 3 } else { 2 };
     let wanted = u16::try_from(topics.total.max(1)).unwrap_or(u16::MAX).saturating_add(edge);
     let most = if has_borders(frame) { frame.body.height / 2 } else { frame.body.height * 3 / 5 };
@@ -81,12 +81,12 @@ fn areas(topics: &TopicsView, frame: FrameLayout) -> (Rect, Rect) {
 }
 
 /// The number of topics in the list.
-pub(super) fn rows_in_view(topics: &TopicsView, frame: FrameLayout) -> usize {
+pub(super) fn rows_in_view(topics: &TopicsView, frame: ScreenLayout) -> usize {
     usize::from(areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the topic in a row of the terminal.
-pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: FrameLayout, y: u16) -> Option<usize> {
+pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y: u16) -> Option<usize> {
     let list = areas(topics, frame).0;
     let capacity = rows_in_view(topics, frame);
     let shown = visible_topics(model, topics, capacity);
@@ -99,12 +99,12 @@ fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> Visibl
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let Some(topics) = &view.topics else { return };
     let (list, below) = areas(topics, frame);
     let on_settings = model.topics.is_settings_focused;
-    let facts = summary_pieces(pen, model, topics, list.width >= 100);
-    let inside = draw_panel(pen, list, "Topics", &facts, !on_settings, frame);
+    let details = summary_text(pen, model, topics, list.width >= 100);
+    let inside = draw_panel(pen, list, "Topics", &details, !on_settings, frame);
     if topics.total == 0 {
         draw_empty_state(pen, model, topics, inside);
         return;
@@ -112,27 +112,27 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     draw_list(pen, model, topics, inside);
     let Some(detail) = &topics.detail else { return };
     let title = format!("{}, settings", detail.row.name);
-    let facts = [
+    let details = [
         styled("changed first   ", pen.theme.fg(ColorRole::Dim)),
         styled("e", pen.theme.bold(ColorRole::Focus)),
         styled(" edit", pen.theme.fg(ColorRole::Dim)),
     ];
-    let facts = if view.host.may_change() { &facts[..] } else { &facts[..1] };
-    let inside = draw_panel(pen, below, &title, facts, on_settings, frame);
+    let details = if view.host.may_change() { &details[..] } else { &details[..1] };
+    let inside = draw_panel(pen, below, &title, details, on_settings, frame);
     draw_settings(pen, model, detail, inside);
 }
 
 /// `7 topics, 24 partitions, 10.5 GB   i shows 2 internal`
-fn summary_pieces(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec<StyledText<'static>> {
+fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
-    let of = |number: fn(&kafkarium_observer::view::TopicSums) -> u64| {
+    let of = |number: fn(&kafkarium_observer::view::TopicTotals) -> u64| {
         number(&own) + if is_shown { number(&internal) } else { 0 }
     };
-    let mut text = plural(of(|sums| u64::from(sums.topics)), "topic");
+    let mut text = pluralize(of(|sums| u64::from(sums.topics)), "topic");
     if is_long {
-        text.push_str(&format!(", {}", plural(of(|sums| u64::from(sums.partitions)), "partition")));
+        text.push_str(&format!(", {}", pluralize(of(|sums| u64::from(sums.partitions)), "partition")));
         if own.bytes.is_some() {
             text.push_str(&format!(", {}", format_bytes(of(|sums| sums.bytes.unwrap_or(0)))));
         }
@@ -204,7 +204,7 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) 
     let shown = visible_topics(model, topics, usize::from(area.height.saturating_sub(1)));
     let rows = topics.rows.iter().zip(topics.first_row..);
     let rows = rows.skip_while(|(_, index)| *index < shown.first).take(shown.count);
-    pen.more_line(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
+    pen.draw_more_line(area.x + 2, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, (row, index)) in (area.y + 1..).zip(rows) {
         let line = Rect { y, height: 1, ..area };
         draw_topic_row(pen, row, index == topics.selected_index, &columns, name_cells, line);
@@ -222,7 +222,7 @@ fn draw_topic_row(
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+        pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
     }
     let (glyph, role, health_text) = topic_health(row);
     pen.text(area.x, y, 1, glyph, theme.bold(role));
@@ -275,7 +275,7 @@ fn draw_topic_row(
 }
 
 /// The origin of a value, in a word.
-fn source_label(setting: &TopicSetting) -> &'static str {
+fn config_source_label(setting: &TopicSetting) -> &'static str {
     match setting.set_by {
         SettingSource::Topic => "topic",
         SettingSource::Brokers => "brokers",
@@ -290,7 +290,7 @@ fn format_setting(name: &str, value: Option<&str>) -> String {
     match value.parse::<i64>() {
         Ok(-1) if name.ends_with(".ms") || name.ends_with(".bytes") => "no limit".to_owned(),
         Ok(i64::MAX) => "no limit".to_owned(),
-        Ok(ms) if name.ends_with(".ms") => u64::try_from(ms).map_or_else(|_| format_offset(ms), format_long_span),
+        Ok(ms) if name.ends_with(".ms") => u64::try_from(ms).map_or_else(|_| format_offset(ms), format_long_duration),
         Ok(number) => format_offset(number),
         Err(_) if value.is_empty() => "none".to_owned(),
         Err(_) => value.to_owned(),
@@ -321,13 +321,13 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     // The same number of rows for every selection, so that the list does not move.
     let below = if area.height < 6 { 0 } else { longest.min(usize::from(area.height / 3)) as u16 + 1 };
     let capacity = usize::from(area.height.saturating_sub(1 + below));
-    let in_sight = visible_range(0, chosen, capacity, detail.settings.len());
-    pen.more_line(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, in_sight.below);
-    let listed = detail.settings.iter().enumerate().skip(in_sight.first).take(in_sight.count);
+    let visible = visible_range(0, chosen, capacity, detail.settings.len());
+    pen.draw_more_line(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, visible.below);
+    let listed = detail.settings.iter().enumerate().skip(visible.first).take(visible.count);
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
         let is_changed = setting.set_by != SettingSource::Default;
         if model.topics.is_settings_focused && index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
         let (name_style, value_style) = match setting.set_by {
             SettingSource::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),
@@ -337,7 +337,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         pen.text(starts[0], y, name_cells - 1, &truncate_middle(setting.name, name_cells - 1), name_style);
         let value = format_setting(setting.name, setting.value.as_deref());
         pen.text(starts[1], y, value_cells - 1, &truncate_middle(&value, value_cells - 1), value_style);
-        pen.text(starts[2], y, by_cells - 1, source_label(setting), theme.fg(ColorRole::Dim));
+        pen.text(starts[2], y, by_cells - 1, config_source_label(setting), theme.fg(ColorRole::Dim));
         let default = if is_changed { format_setting(setting.name, setting.default) } else { String::new() };
         pen.text(
             starts[3],

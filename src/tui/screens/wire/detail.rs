@@ -8,35 +8,35 @@ use super::state::selected_message;
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
-use crate::theme::{Background, ColorRole};
-use kafkarium_observer::view::{WireDetail, WireField, WireMessage, WireState, WireView};
+use crate::theme::{BackgroundRole, ColorRole};
+use kafkarium_observer::view::{MessageDelivery, MessageDetail, MessageField, MessageRow, MessagesView};
 use ratatui::layout::Rect;
 use std::ops::Range;
 
 /// Bytes in a row of the dump.
 const BYTES_PER_ROW: usize = 8;
 
-/// The title of the panel, and its facts.
-pub fn titles(wire: &WireView) -> (String, String) {
-    let Some(message) = detailed_message(wire) else { return ("Message".to_owned(), String::new()) };
+/// The title of the panel, and its details.
+pub fn panel_titles(wire: &MessagesView) -> (String, String) {
+    let Some(message) = decoded_message(wire) else { return ("Message".to_owned(), String::new()) };
     let version = message.version.map_or_else(String::new, |version| format!(" v{version}"));
     (format!("{}{version}", message.api), format!("{} bytes", format_count(message.size)))
 }
 
-fn detailed_message(wire: &WireView) -> Option<&WireMessage> {
+fn decoded_message(wire: &MessagesView) -> Option<&MessageRow> {
     let detail = wire.detail.as_ref()?;
     wire.messages.iter().find(|message| message.id == detail.id)
 }
 
 /// The areas of the panel.
-struct DetailLayout {
+struct MessageDetailLayout {
     list: Rect,
     dump: Rect,
     meaning: Vec<String>,
 }
 
-impl DetailLayout {
-    fn new(detail: &WireDetail, area: Rect) -> DetailLayout {
+impl MessageDetailLayout {
+    fn new(detail: &MessageDetail, area: Rect) -> MessageDetailLayout {
         let mut meaning = wrap(detail.meaning, area.width);
         meaning.truncate(3);
         let rows = area.height.saturating_sub(3 + u16::try_from(meaning.len()).unwrap_or(3));
@@ -45,47 +45,47 @@ impl DetailLayout {
             wanted => (rows / 3).min(u16::try_from(wanted + 1).unwrap_or(u16::MAX)),
         };
         let list = Rect { y: area.y + 2, height: rows.saturating_sub(dump_rows), ..area };
-        DetailLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
+        MessageDetailLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
     }
 }
 
 /// The first visible field in a list of this many rows.
-fn first_field(model: &Model, detail: &WireDetail, rows: u16) -> usize {
+fn first_visible_field(model: &Model, detail: &MessageDetail, rows: u16) -> usize {
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     let room = usize::from(rows);
     at.saturating_sub(room / 2).min(detail.fields.len().saturating_sub(room))
 }
 
 /// The first visible row of bytes, without the heading.
-fn first_row(model: &Model, detail: &WireDetail, height: u16) -> usize {
+fn first_hex_row(model: &Model, detail: &MessageDetail, height: u16) -> usize {
     let rows = usize::from(height.saturating_sub(1));
     let wanted = selected_bytes(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
     wanted.saturating_sub(rows / 2).min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
 }
 
 /// The bytes of the selected field.
-fn selected_bytes(model: &Model, detail: &WireDetail) -> Option<Range<usize>> {
+fn selected_bytes(model: &Model, detail: &MessageDetail) -> Option<Range<usize>> {
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
 }
 
 /// The field at a cell: that of the row, or the innermost one with the byte.
-pub fn field_at(model: &Model, wire: &WireView, area: Rect, x: u16, y: u16) -> Option<usize> {
+pub fn field_at(model: &Model, wire: &MessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
-    let layout = DetailLayout::new(detail, area);
+    let layout = MessageDetailLayout::new(detail, area);
     if layout.list.contains((x, y).into()) {
-        let index = first_field(model, detail, layout.list.height) + usize::from(y - layout.list.y);
+        let index = first_visible_field(model, detail, layout.list.height) + usize::from(y - layout.list.y);
         return (index < detail.fields.len()).then_some(index);
     }
     let row = y.checked_sub(layout.dump.y + 1).filter(|_| layout.dump.contains((x, y).into()))?;
     let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
-    let row = first_row(model, detail, layout.dump.height) + usize::from(row);
+    let row = first_hex_row(model, detail, layout.dump.height) + usize::from(row);
     let byte = row * BYTES_PER_ROW + column.min(BYTES_PER_ROW - 1);
-    let has = |field: &WireField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
+    let has = |field: &MessageField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
     detail.fields.iter().rposition(has)
 }
 
-pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &WireView, area: Rect) {
+pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &MessagesView, area: Rect) {
     let theme = pen.theme;
     let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
     let kind = if message.is_response { "answer" } else { "request" };
@@ -95,7 +95,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &WireView, area: Rect) {
     pen.text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
     let (text, role) = delivery_status(message);
     pen.text(area.x, area.y + 1, area.width, &text, theme.fg(role));
-    let DetailLayout { list, dump: bytes, meaning } = DetailLayout::new(detail, area);
+    let MessageDetailLayout { list, dump: bytes, meaning } = MessageDetailLayout::new(detail, area);
     draw_fields(pen, model, detail, list);
     draw_hex_dump(pen, model, detail, bytes);
     let y = area.bottom().saturating_sub(u16::try_from(meaning.len()).unwrap_or(0));
@@ -104,32 +104,32 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &WireView, area: Rect) {
     }
 }
 
-fn delivery_status(message: &WireMessage) -> (String, ColorRole) {
+fn delivery_status(message: &MessageRow) -> (String, ColorRole) {
     let took = |at_us: u64| {
         let us = at_us.saturating_sub(message.sent_us);
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
     };
     match (message.state, message.error) {
-        (WireState::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
+        (MessageDelivery::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
         (_, Some(error)) => (error.to_owned(), ColorRole::Dead),
-        (WireState::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
-        (WireState::InFlight(Some(at_us)), None) => {
+        (MessageDelivery::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
+        (MessageDelivery::InFlight(Some(at_us)), None) => {
             (format!("in flight, arrives after {}", took(at_us)), ColorRole::Lag)
         }
-        (WireState::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
-        (WireState::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
+        (MessageDelivery::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
+        (MessageDelivery::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
     }
 }
 
-fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Rect) {
+fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &MessageDetail, area: Rect) {
     let theme = pen.theme;
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
-    let first = first_field(model, detail, area.height);
+    let first = first_visible_field(model, detail, area.height);
     let names = (area.width / 2).min(26);
     let step = if area.width < 44 { 1 } else { 2 };
     for (y, (index, field)) in (area.y..area.bottom()).zip(detail.fields.iter().enumerate().skip(first)) {
         if index == at && model.wire.is_detail_focused {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
+            pen.set_background(Rect { y, height: 1, ..area }, BackgroundRole::Selection);
         }
         let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
         let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };
@@ -153,7 +153,7 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Rect
     }
 }
 
-fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Rect) {
+fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &MessageDetail, area: Rect) {
     if area.height < 2 {
         return;
     }
@@ -161,7 +161,7 @@ fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &WireDetail, area: Re
     let marked = selected_bytes(model, detail);
     pen.text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
     let all = detail.bytes.len().div_ceil(BYTES_PER_ROW);
-    let first = first_row(model, detail, area.height);
+    let first = first_hex_row(model, detail, area.height);
     for (row, y) in (first..all).zip(area.y + 1..area.bottom()) {
         let from = row * BYTES_PER_ROW;
         let bytes = &detail.bytes[from..(from + BYTES_PER_ROW).min(detail.bytes.len())];

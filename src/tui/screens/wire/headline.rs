@@ -3,23 +3,23 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight;
-use crate::headline::sentence::{Headline, HeadlineLevel, headline, keys, plain, strong};
-use crate::numbers::{format_span, plural};
-use kafkarium_observer::view::{ClockMode, ClusterView, WireState, WireView};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, keys, plain, strong};
+use crate::numbers::{format_duration, pluralize};
+use kafkarium_observer::view::{ClockMode, ClusterView, MessageDelivery, MessagesView};
 
 /// Time is paused, and the user steps through messages.
-pub(crate) fn paused(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn paused(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
     if matches!(view.clock, ClockMode::Live { .. }) {
         return None;
     }
     let messages = in_flight(wire);
-    let many = plural(messages.len() as u64, "message");
+    let many = pluralize(messages.len() as u64, "message");
     let Some(next) = messages.first() else {
         let long = "Time is paused, and no message shown is in flight. ";
         return Some(headline(
             "STEP",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![strong("Paused, nothing in flight. "), keys(". steps.")],
                 vec![strong("Time is paused, nothing is in flight. "), keys(". steps to the next message.")],
@@ -28,10 +28,10 @@ pub(crate) fn paused(view: &ClusterView) -> Option<Headline> {
         ));
     };
     let what = if next.is_response { format!("{} answer", next.api) } else { next.api.to_owned() };
-    if next.state == WireState::Held {
+    if next.state == MessageDelivery::Held {
         return Some(headline(
             "STEP",
-            HeadlineLevel::Notice,
+            HeadlineSeverity::Notice,
             [
                 vec![strong(format!("Links hold {many}. ")), keys("x releases.")],
                 vec![strong(format!("Time is paused, and links hold {many}. ")), keys("x releases them.")],
@@ -45,7 +45,7 @@ pub(crate) fn paused(view: &ClusterView) -> Option<Headline> {
     }
     Some(headline(
         "STEP",
-        HeadlineLevel::Notice,
+        HeadlineSeverity::Notice,
         [
             vec![strong(format!("{many} in flight. ")), keys(format!(". delivers {what}."))],
             vec![
@@ -63,16 +63,16 @@ pub(crate) fn paused(view: &ClusterView) -> Option<Headline> {
 }
 
 /// Time runs, and nothing is wrong.
-pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref().filter(|_| view.faults.is_empty())?;
     let (first, last) = (wire.messages.first()?, wire.messages.last()?);
-    let many = plural(wire.messages.len() as u64, "message");
-    let span = format_span(last.sent_us.saturating_sub(first.sent_us) / 1_000);
+    let many = pluralize(wire.messages.len() as u64, "message");
+    let span = format_duration(last.sent_us.saturating_sub(first.sent_us) / 1_000);
     let losses = format_losses(wire);
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
     Some(headline(
         "MESSAGES",
-        HeadlineLevel::Good,
+        HeadlineSeverity::Good,
         [
             vec![strong(format!("{many} in {span}, {losses}."))],
             vec![strong(format!("{many} in the last {span}, {losses}. ")), keys("Space stops them.")],
@@ -84,13 +84,13 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
     ))
 }
 
-fn format_losses(wire: &WireView) -> String {
-    let lost = wire.messages.iter().filter(|message| matches!(message.state, WireState::Dropped(..))).count();
+fn format_losses(wire: &MessagesView) -> String {
+    let lost = wire.messages.iter().filter(|message| matches!(message.state, MessageDelivery::Dropped(..))).count();
     let failed = wire.messages.iter().filter(|message| message.error.is_some()).count();
     match (lost, failed) {
         (0, 0) => "none lost, no error".to_owned(),
-        (0, failed) => format!("none lost, {}", plural(failed as u64, "error")),
+        (0, failed) => format!("none lost, {}", pluralize(failed as u64, "error")),
         (lost, 0) => format!("{lost} lost"),
-        (lost, failed) => format!("{lost} lost, {}", plural(failed as u64, "error")),
+        (lost, failed) => format!("{lost} lost, {}", pluralize(failed as u64, "error")),
     }
 }

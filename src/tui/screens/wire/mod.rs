@@ -12,18 +12,18 @@ mod view;
 pub use state::WireScreen;
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{KeyTable, key};
-use kafkarium_observer::view::WireRequest;
+use crate::keymap::{ScreenKeymap, key};
+use kafkarium_observer::view::MessagesViewRequest;
 
-/// What the screen brings.
+/// The name, keys and handlers of the Wire screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
     tab: key("3", "messages between brokers", |model| super::show(model, Screen::Wire)),
-    keys: KeyTable(keys::KEYS),
+    keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         let WireScreen { list, shows_routine, .. } = &model.wire;
-        want.wire = Some(WireRequest {
+        want.wire = Some(MessagesViewRequest {
             selected: list.selected,
             routine: *shows_routine,
             filter: list.active_filter().to_owned(),

@@ -1,4 +1,4 @@
-//! The ladder of the Wire screen: a lifeline for each client and broker, an arrow for each message, with the newest at
+//! The sequence diagram of the Wire screen: a lifeline for each client and broker, an arrow for each message, with the newest at
 //! the bottom.
 //!
 //! Invariants: an arrow starts at the time of sending. A message in flight is a symbol at its present position. Gaps
@@ -9,13 +9,14 @@
 use super::state::selected_message;
 use crate::glyphs;
 use crate::model::Model;
-use crate::numbers::format_span;
+use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{Background, ColorRole};
+use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::mark;
 use kafkarium_observer::messages::CAPACITY;
 use kafkarium_observer::view::{
-    BrokerId, ClusterView, QuorumRole, TimelineEvent, WireEnd, WireMessage, WireState, WireView, short_client,
+    BrokerId, ClusterView, MessageDelivery, MessageEndpoint, MessageRow, MessagesView, QuorumRoleView, TimelineEvent,
+    short_client_id,
 };
 use ratatui::layout::Rect;
 
@@ -30,56 +31,59 @@ const SILENCE_US: u64 = 250_000;
 /// The lifeline of all clients without their own.
 const OTHERS: &str = "others";
 
-/// A row of the ladder.
-enum DiagramRow<'a> {
-    Message(&'a WireMessage),
+/// A row of the diagram.
+enum SequenceDiagramRow<'a> {
+    Message(&'a MessageRow),
     /// Microseconds without a visible message, and the number of hidden ones.
     Gap(u64, u32),
     Event(&'a TimelineEvent),
 }
 
 /// The lifelines, left to right.
-struct Lifelines {
-    ends: Vec<WireEnd>,
+struct SequenceLifelines {
+    ends: Vec<MessageEndpoint>,
     first_x: u16,
     step: u16,
     /// The difference between the host's time and wall time, in microseconds; 0 in a simulated cluster.
     shift_us: i64,
 }
 
-impl Lifelines {
-    fn new(view: &ClusterView, messages: &[WireMessage], area: Rect) -> Lifelines {
+impl SequenceLifelines {
+    fn new(view: &ClusterView, messages: &[MessageRow], area: Rect) -> SequenceLifelines {
         let available = area.width.saturating_sub(TIME_CELLS + 2);
         let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
         let talk = messages.partition_point(|message| message.id + CAPACITY as u64 <= newest);
         let messages = &messages[talk..];
-        let uses = |end: &WireEnd| messages.iter().filter(|message| message.from == *end || message.to == *end).count();
-        let mut clients: Vec<WireEnd> = Vec::new();
+        let uses = |end: &MessageEndpoint| {
+            messages.iter().filter(|message| message.from == *end || message.to == *end).count()
+        };
+        let mut clients: Vec<MessageEndpoint> = Vec::new();
         for end in messages.iter().flat_map(|message| [&message.from, &message.to]) {
-            if matches!(end, WireEnd::Client(_)) && !clients.contains(end) {
+            if matches!(end, MessageEndpoint::Client(_)) && !clients.contains(end) {
                 clients.push(end.clone());
             }
         }
         clients.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
-        let mut brokers: Vec<WireEnd> = view.brokers.iter().map(|card| WireEnd::Broker(card.id)).collect();
+        let mut brokers: Vec<MessageEndpoint> =
+            view.brokers.iter().map(|card| MessageEndpoint::Broker(card.id)).collect();
         brokers.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let client_lanes = most - brokers.len();
         if clients.len() > client_lanes {
             clients.truncate(client_lanes.saturating_sub(1));
-            clients.push(WireEnd::Client(OTHERS.into()));
+            clients.push(MessageEndpoint::Client(OTHERS.into()));
         }
         clients.sort();
         brokers.sort();
-        let ends: Vec<WireEnd> = clients.into_iter().chain(brokers).collect();
+        let ends: Vec<MessageEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let shift_us = match view.host.world {
             Some(_) => 0,
             None => (view.wall_ms - i64::try_from(view.at_ms).unwrap_or(0)) * 1_000,
         };
-        Lifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, shift_us }
+        SequenceLifelines { ends, first_x: area.x + TIME_CELLS + step / 2, step, shift_us }
     }
 
     /// `29.084`: seconds of the minute, since rows are close together.
@@ -89,19 +93,19 @@ impl Lifelines {
     }
 
     /// The column of an end's lifeline, if it has one.
-    fn column(&self, end: &WireEnd) -> Option<u16> {
-        let others = WireEnd::Client(OTHERS.into());
-        let is_client = matches!(end, WireEnd::Client(_));
+    fn column(&self, end: &MessageEndpoint) -> Option<u16> {
+        let others = MessageEndpoint::Client(OTHERS.into());
+        let is_client = matches!(end, MessageEndpoint::Client(_));
         let index = self.ends.iter().position(|lane| lane == end);
         let index = index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
         Some(self.first_x + self.step * u16::try_from(index).unwrap_or(0))
     }
 }
 
-/// The areas of the ladder.
-struct DiagramLayout<'a> {
-    lanes: Lifelines,
-    rows: Vec<DiagramRow<'a>>,
+/// The areas of the diagram.
+struct SequenceLayout<'a> {
+    lifelines: SequenceLifelines,
+    rows: Vec<SequenceDiagramRow<'a>>,
     /// The first visible row.
     first: usize,
     list: Rect,
@@ -109,59 +113,60 @@ struct DiagramLayout<'a> {
     upcoming_rows: u16,
 }
 
-impl<'a> DiagramLayout<'a> {
-    fn new(model: &Model, view: &'a ClusterView, wire: &'a WireView, area: Rect) -> DiagramLayout<'a> {
-        let lanes = Lifelines::new(view, &wire.messages, area);
-        let rows = build_rows(view, wire, &lanes);
+impl<'a> SequenceLayout<'a> {
+    fn new(model: &Model, view: &'a ClusterView, wire: &'a MessagesView, area: Rect) -> SequenceLayout<'a> {
+        let lifelines = SequenceLifelines::new(view, &wire.messages, area);
+        let rows = build_rows(view, wire, &lifelines);
         let follows = model.wire.list.selected.is_none_or(|id| wire.messages.last().is_some_and(|last| last.id == id));
         let upcoming = u16::try_from(wire.following.len()).unwrap_or(u16::MAX);
         let upcoming_rows = if follows && upcoming > 0 { (area.height / 3).min(1 + upcoming) } else { 0 };
         let list = Rect { y: area.y + 1, height: area.height.saturating_sub(1 + upcoming_rows), ..area };
         let chosen = selected_message(model, wire).map(|message| message.id);
-        let index =
-            rows.iter().position(|row| matches!(row, DiagramRow::Message(message) if Some(message.id) == chosen));
+        let index = rows
+            .iter()
+            .position(|row| matches!(row, SequenceDiagramRow::Message(message) if Some(message.id) == chosen));
         let available = usize::from(list.height);
         let last = rows.len().saturating_sub(available);
         let first = if follows { last } else { index.unwrap_or(0).saturating_sub(available / 2).min(last) };
-        DiagramLayout { lanes, rows, first, list, upcoming_rows }
+        SequenceLayout { lifelines, rows, first, list, upcoming_rows }
     }
 }
 
 /// The message in a row of the screen.
-pub(super) fn message_at(model: &Model, view: &ClusterView, wire: &WireView, area: Rect, y: u16) -> Option<u64> {
-    let layout = DiagramLayout::new(model, view, wire, area);
+pub(super) fn message_at(model: &Model, view: &ClusterView, wire: &MessagesView, area: Rect, y: u16) -> Option<u64> {
+    let layout = SequenceLayout::new(model, view, wire, area);
     let row = y.checked_sub(layout.list.y).filter(|row| *row < layout.list.height)?;
     match layout.rows.get(layout.first + usize::from(row))? {
-        DiagramRow::Message(message) => Some(message.id),
-        DiagramRow::Gap(..) | DiagramRow::Event(_) => None,
+        SequenceDiagramRow::Message(message) => Some(message.id),
+        SequenceDiagramRow::Gap(..) | SequenceDiagramRow::Event(_) => None,
     }
 }
 
 /// Draws the lifelines, the messages, and below the `now` rule those that follow.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &WireView, area: Rect) {
-    let layout = DiagramLayout::new(model, view, wire, area);
-    let DiagramLayout { lanes, rows, first, list, upcoming_rows } = &layout;
-    draw_headers(pen, view, lanes, area);
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &MessagesView, area: Rect) {
+    let layout = SequenceLayout::new(model, view, wire, area);
+    let SequenceLayout { lifelines, rows, first, list, upcoming_rows } = &layout;
+    draw_headers(pen, view, lifelines, area);
     let chosen = selected_message(model, wire).map(|message| message.id);
     for y in list.y..list.bottom() {
-        draw_lifelines(pen, view, lanes, y);
+        draw_lifelines(pen, view, lifelines, y);
     }
     for (y, row) in (list.y..list.bottom()).zip(rows.iter().skip(*first)) {
         let cells = Rect { y, height: 1, ..*list };
         match row {
-            DiagramRow::Message(message) => {
+            SequenceDiagramRow::Message(message) => {
                 if Some(message.id) == chosen {
-                    pen.draw_selection(cells, area.x.saturating_sub(1), y, Background::Selection);
+                    pen.draw_selection(cells, area.x.saturating_sub(1), y, BackgroundRole::Selection);
                 }
-                draw_arrow(pen, wire, lanes, message, cells, None);
+                draw_arrow(pen, wire, lifelines, message, cells, None);
             }
-            DiagramRow::Gap(silence_us, hidden) => draw_gap(pen, *silence_us, *hidden, cells),
-            DiagramRow::Event(event) => draw_event(pen, lanes, event, cells),
+            SequenceDiagramRow::Gap(silence_us, hidden) => draw_gap(pen, *silence_us, *hidden, cells),
+            SequenceDiagramRow::Event(event) => draw_event(pen, lifelines, event, cells),
         }
     }
     if *upcoming_rows > 0 {
         let used = u16::try_from(rows.len().saturating_sub(*first)).unwrap_or(list.height).min(list.height);
-        draw_upcoming(pen, view, wire, lanes, Rect { y: list.y + used, height: *upcoming_rows, ..area });
+        draw_upcoming(pen, view, wire, lifelines, Rect { y: list.y + used, height: *upcoming_rows, ..area });
     }
     if wire.messages.is_empty() {
         let text = "No message fits. z shows all, / changes the filter.";
@@ -169,7 +174,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
     }
 }
 
-fn build_rows<'a>(view: &'a ClusterView, wire: &'a WireView, lanes: &Lifelines) -> Vec<DiagramRow<'a>> {
+fn build_rows<'a>(
+    view: &'a ClusterView,
+    wire: &'a MessagesView,
+    lifelines: &SequenceLifelines,
+) -> Vec<SequenceDiagramRow<'a>> {
     let Some(first) = wire.messages.first() else { return Vec::new() };
     let from_ms = first.sent_us / 1_000;
     let of_brokers = |event: &&TimelineEvent| event.at_ms >= from_ms && event.broker.is_some();
@@ -178,34 +187,34 @@ fn build_rows<'a>(view: &'a ClusterView, wire: &'a WireView, lanes: &Lifelines) 
     let (mut before_us, mut hidden) = (first.sent_us, 0);
     for message in &wire.messages {
         while let Some(event) = events.next_if(|event| event.at_ms * 1_000 <= message.sent_us) {
-            rows.push(DiagramRow::Event(event));
+            rows.push(SequenceDiagramRow::Event(event));
         }
         hidden += message.hidden_before;
-        if lanes.column(&message.from).is_none() || lanes.column(&message.to).is_none() {
+        if lifelines.column(&message.from).is_none() || lifelines.column(&message.to).is_none() {
             hidden += 1;
             continue;
         }
         let silence_us = message.sent_us.saturating_sub(before_us);
         if silence_us >= SILENCE_US {
-            rows.push(DiagramRow::Gap(silence_us, hidden));
+            rows.push(SequenceDiagramRow::Gap(silence_us, hidden));
         }
         hidden = 0;
-        rows.push(DiagramRow::Message(message));
+        rows.push(SequenceDiagramRow::Message(message));
         before_us = message.sent_us;
     }
-    rows.extend(events.map(DiagramRow::Event));
+    rows.extend(events.map(SequenceDiagramRow::Event));
     rows
 }
 
-fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lanes: &Lifelines, area: Rect) {
-    for end in &lanes.ends {
-        let Some(x) = lanes.column(end) else { continue };
+fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, area: Rect) {
+    for end in &lifelines.ends {
+        let Some(x) = lifelines.column(end) else { continue };
         let (text, role) = match end {
-            WireEnd::Client(name) => (format!("▸ {}", short_client(name)), ColorRole::Client),
-            WireEnd::Broker(id) => {
+            MessageEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
+            MessageEndpoint::Broker(id) => {
                 let is_dead = is_dead(view, *id);
                 let card = view.brokers.iter().find(|card| card.id == *id);
-                let is_controller = card.is_some_and(|card| card.quorum == QuorumRole::Controller);
+                let is_controller = card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
                 let star = if is_controller { format!(" {}", glyphs::CONTROLLER) } else { String::new() };
                 let glyph = if is_dead { glyphs::DEAD } else { glyphs::ALIVE };
                 let role = match (is_dead, is_controller) {
@@ -216,9 +225,9 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lanes: &Lifelines, area: 
                 (format!("{glyph} broker {id}{star}"), role)
             }
         };
-        let text = truncate_middle(&text, lanes.step.saturating_sub(1)).into_owned();
+        let text = truncate_middle(&text, lifelines.step.saturating_sub(1)).into_owned();
         let start = (x + 1).saturating_sub(width(&text).div_ceil(2)).max(area.x);
-        pen.text(start, area.y, lanes.step, &text, pen.theme.bold(role));
+        pen.text(start, area.y, lifelines.step, &text, pen.theme.bold(role));
     }
 }
 
@@ -226,19 +235,19 @@ fn is_dead(view: &ClusterView, id: BrokerId) -> bool {
     view.brokers.iter().any(|card| card.id == id && card.state.is_dead())
 }
 
-fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lanes: &Lifelines, y: u16) {
-    for end in &lanes.ends {
-        let Some(x) = lanes.column(end) else { continue };
-        let is_dead = matches!(end, WireEnd::Broker(id) if is_dead(view, *id));
+fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
+    for end in &lifelines.ends {
+        let Some(x) = lifelines.column(end) else { continue };
+        let is_dead = matches!(end, MessageEndpoint::Broker(id) if is_dead(view, *id));
         let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
         pen.text(x, y, 1, glyph, pen.theme.fg(role));
     }
 }
 
-pub(super) fn message_role(message: &WireMessage) -> ColorRole {
+pub(super) fn message_color(message: &MessageRow) -> ColorRole {
     match (&message.from, &message.to) {
-        _ if message.error.is_some() || matches!(message.state, WireState::Dropped(..)) => ColorRole::Dead,
-        (WireEnd::Client(_), _) | (_, WireEnd::Client(_)) => ColorRole::Client,
+        _ if message.error.is_some() || matches!(message.state, MessageDelivery::Dropped(..)) => ColorRole::Dead,
+        (MessageEndpoint::Client(_), _) | (_, MessageEndpoint::Client(_)) => ColorRole::Client,
         _ if matches!(message.api, "Vote" | "BeginQuorumEpoch" | "EndQuorumEpoch" | "AlterPartition") => {
             ColorRole::Lead
         }
@@ -249,16 +258,16 @@ pub(super) fn message_role(message: &WireMessage) -> ColorRole {
 /// A message from its sender's lifeline to its receiver's. One with a `faint` time is in the future.
 fn draw_arrow(
     pen: &mut Pen<'_>,
-    wire: &WireView,
-    lanes: &Lifelines,
-    message: &WireMessage,
+    wire: &MessagesView,
+    lifelines: &SequenceLifelines,
+    message: &MessageRow,
     row: Rect,
     faint: Option<&str>,
 ) {
-    let (Some(from), Some(to)) = (lanes.column(&message.from), lanes.column(&message.to)) else { return };
+    let (Some(from), Some(to)) = (lifelines.column(&message.from), lifelines.column(&message.to)) else { return };
     let theme = pen.theme;
-    let role = if faint.is_some() { ColorRole::Faint } else { message_role(message) };
-    let when = faint.map_or_else(|| lanes.format_time(message.sent_us), str::to_owned);
+    let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
+    let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
     pen.text(row.x, row.y, TIME_CELLS - 1, &when, theme.fg(ColorRole::Faint));
     let (left, right) = (from.min(to) + 1, from.max(to));
     let cells = right.saturating_sub(left);
@@ -273,11 +282,11 @@ fn draw_arrow(
     if faint.is_none() && message.state.is_in_flight() {
         return draw_in_flight(pen, wire, message, (left, right, is_right), row);
     }
-    pen.repeat(left, row.y, cells, "─", theme.fg(role));
+    pen.repeat_glyph(left, row.y, cells, "─", theme.fg(role));
     match message.state {
-        WireState::Dropped(_, reason) if faint.is_none() => {
+        MessageDelivery::Dropped(_, reason) if faint.is_none() => {
             let x = if is_right { right.saturating_sub(2) } else { left + 1 };
-            pen.repeat(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
+            pen.repeat_glyph(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
             pen.text(x, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
             let available = row.right().saturating_sub(right + 1);
             if width(reason) < available {
@@ -290,7 +299,7 @@ fn draw_arrow(
 }
 
 /// ` Produce orders-0 `, shortened if necessary: without the offset, then without the topic.
-fn message_label(message: &WireMessage, cells: u16) -> String {
+fn message_label(message: &MessageRow, cells: u16) -> String {
     let full: &str = &message.summary;
     let no_offset = full.split(" @").next().unwrap_or(full);
     // A number needs its unit.
@@ -304,19 +313,19 @@ fn message_label(message: &WireMessage, cells: u16) -> String {
 /// A message in flight: its label moves, and dots show the rest of its way.
 fn draw_in_flight(
     pen: &mut Pen<'_>,
-    wire: &WireView,
-    message: &WireMessage,
+    wire: &MessagesView,
+    message: &MessageRow,
     (left, right, is_right): (u16, u16, bool),
     row: Rect,
 ) {
     let theme = pen.theme;
-    let role = message_role(message);
+    let role = message_color(message);
     let cells = right.saturating_sub(left);
     let label = message_label(message, cells.saturating_sub(4));
     let chip = if is_right { format!("{label}►") } else { format!("◄{label}") };
     let available = cells.saturating_sub(width(&chip));
     let elapsed = match message.state {
-        WireState::InFlight(Some(at_us)) => {
+        MessageDelivery::InFlight(Some(at_us)) => {
             let transit_us = at_us.saturating_sub(message.sent_us).max(1);
             let elapsed = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
             u16::try_from(u64::from(available) * elapsed / transit_us).unwrap_or(available)
@@ -325,10 +334,10 @@ fn draw_in_flight(
     };
     let x = if is_right { left + elapsed } else { left + available - elapsed };
     let (behind, ahead) = if is_right { ("─", "·") } else { ("·", "─") };
-    pen.repeat(left, row.y, x - left, behind, theme.fg(role));
-    let after = pen.text(x, row.y, width(&chip), &chip, theme.chip(role));
-    pen.repeat(after, row.y, right.saturating_sub(after), ahead, theme.fg(role));
-    if message.state == WireState::Held {
+    pen.repeat_glyph(left, row.y, x - left, behind, theme.fg(role));
+    let after = pen.text(x, row.y, width(&chip), &chip, theme.badge(role));
+    pen.repeat_glyph(after, row.y, right.saturating_sub(after), ahead, theme.fg(role));
+    if message.state == MessageDelivery::Held {
         pen.text_right(row.x, row.right(), row.y, "held", theme.bold(ColorRole::Lag));
     }
 }
@@ -336,37 +345,43 @@ fn draw_in_flight(
 fn draw_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
     let style = pen.theme.fg(ColorRole::Faint);
     let hidden = if hidden > 0 { format!(" · {hidden} not shown") } else { String::new() };
-    let text = format!(" {}{hidden} ", format_span(silence_us / 1_000));
-    pen.repeat(row.x, row.y, row.width, "╌", style);
+    let text = format!(" {}{hidden} ", format_duration(silence_us / 1_000));
+    pen.repeat_glyph(row.x, row.y, row.width, "╌", style);
     let start = row.x + row.width.saturating_sub(width(&text)) / 2;
     pen.text(start, row.y, row.width, &text, style);
 }
 
 /// An event of a broker, on its lifeline.
-fn draw_event(pen: &mut Pen<'_>, lanes: &Lifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event.broker.and_then(|broker| lanes.column(&WireEnd::Broker(broker))) else { return };
+fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
+    let Some(x) = event.broker.and_then(|broker| lifelines.column(&MessageEndpoint::Broker(broker))) else { return };
     let mark = mark::for_event(event.kind);
     let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
     let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));
-    pen.text(row.x, row.y, TIME_CELLS - 1, &lanes.format_time(event.at_ms * 1_000), pen.theme.fg(ColorRole::Faint));
+    pen.text(row.x, row.y, TIME_CELLS - 1, &lifelines.format_time(event.at_ms * 1_000), pen.theme.fg(ColorRole::Faint));
     let start = x.saturating_sub(width(&text) / 2).max(row.x + TIME_CELLS);
     let start = start.min(row.right().saturating_sub(width(&text)));
-    pen.text(start, row.y, width(&text), &text, pen.theme.chip(mark.role));
+    pen.text(start, row.y, width(&text), &text, pen.theme.badge(mark.role));
 }
 
-fn draw_upcoming(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, lanes: &Lifelines, area: Rect) {
+fn draw_upcoming(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    wire: &MessagesView,
+    lifelines: &SequenceLifelines,
+    area: Rect,
+) {
     let theme = pen.theme;
-    pen.repeat(area.x, area.y, area.width, "─", theme.fg(ColorRole::Lag));
+    pen.repeat_glyph(area.x, area.y, area.width, "─", theme.fg(ColorRole::Lag));
     let chip = " now ";
     let text = " below: what will follow if nothing else fails ";
     let start = area.x + area.width.saturating_sub(width(chip) + width(text)) / 2;
-    let at = pen.text(start, area.y, width(chip), chip, theme.chip(ColorRole::Lag));
+    let at = pen.text(start, area.y, width(chip), chip, theme.badge(ColorRole::Lag));
     pen.text(at, area.y, area.right().saturating_sub(at), text, theme.fg(ColorRole::Dim));
     for (y, message) in (area.y + 1..area.bottom()).zip(&wire.following) {
-        draw_lifelines(pen, view, lanes, y);
+        draw_lifelines(pen, view, lifelines, y);
         let in_us = message.sent_us.saturating_sub(wire.at_us);
         let when = format!("+{}.{} ms", in_us / 1_000, in_us / 100 % 10);
         let when = if width(&when) < TIME_CELLS { when } else { "soon".to_owned() };
-        draw_arrow(pen, wire, lanes, message, Rect { y, height: 1, ..area }, Some(&when));
+        draw_arrow(pen, wire, lifelines, message, Rect { y, height: 1, ..area }, Some(&when));
     }
 }

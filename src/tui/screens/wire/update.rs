@@ -4,23 +4,23 @@
 //! command language, shown before it runs.
 
 use super::state::selected_message;
-use super::view::{Hit, hit_test, rows_in_view};
-use crate::layout::FrameLayout;
-use crate::list::{ListMove, ListState};
+use super::view::{WireClickTarget, hit_test, rows_in_view};
+use crate::layout::ScreenLayout;
+use crate::list::{ListState, SelectionMove};
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen};
-use crate::update::{changes, dismiss, time};
+use crate::screens::{MouseClick, Screen};
+use crate::update::{changes, dismiss_notices, time};
 use kafkarium_command::Command;
-use kafkarium_observer::view::{WireEnd, WireMessage, WireView};
+use kafkarium_observer::view::{MessageEndpoint, MessageRow, MessagesView};
 use std::sync::Arc;
 
 /// How much later a delayed message arrives.
 const DELAY: &str = "120ms";
 
 /// A key of movement, in the messages or the fields of one.
-pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
-    if matches!(to, ListMove::Left | ListMove::Right) {
+pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+    if matches!(to, SelectionMove::Left | SelectionMove::Right) {
         return Vec::new();
     }
     let view = Arc::clone(&model.view);
@@ -34,13 +34,13 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn move_selection(model: &mut Model, wire: &WireView, to: ListMove) {
+fn move_selection(model: &mut Model, wire: &MessagesView, to: SelectionMove) {
     let Some(last) = wire.messages.len().checked_sub(1) else { return };
     let selected = selected_message(model, wire).map(|message| message.id);
     let now = selected.and_then(|id| wire.messages.iter().position(|message| message.id == id)).unwrap_or(last);
-    let next = to.apply(now, wire.messages.len(), model.frame().map_or(10, rows_in_view));
+    let next = to.apply(now, wire.messages.len(), model.layout().map_or(10, rows_in_view));
     // After the newest message, and with `G`, the screen follows new ones.
-    let follows = to == ListMove::Last || (next == last && now == last);
+    let follows = to == SelectionMove::Last || (next == last && now == last);
     select_message(model, (!follows).then(|| wire.messages[next].id));
 }
 
@@ -57,18 +57,18 @@ pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
-    model.wire.list.open_filter();
+    model.wire.list.start_filter_input();
     Vec::new()
 }
 
 /// Shows heartbeats and empty fetches, or hides them.
-pub(super) fn toggle_routine(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_heartbeats(model: &mut Model) -> Vec<Cmd> {
     model.wire.shows_routine = !model.wire.shows_routine;
     Vec::new()
 }
 
 /// Runs until the next visible message has arrived; in a recording as on other screens.
-pub(super) fn step(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn step_to_next_message(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.step {
         return time::step(model);
     }
@@ -103,35 +103,35 @@ pub(super) fn break_on_api(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Runs a command on the shown message.
-fn run_on_selected(model: &Model, line: impl Fn(&WireView, &WireMessage) -> String) -> Vec<Cmd> {
+fn run_on_selected(model: &Model, line: impl Fn(&MessagesView, &MessageRow) -> String) -> Vec<Cmd> {
     let wire = model.view.wire.as_ref();
     let line = wire.and_then(|wire| Some(line(wire, selected_message(model, wire)?)));
     line.map(Cmd::Submit).into_iter().collect()
 }
 
 /// A click selects; a double click opens.
-pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> Option<Vec<Cmd>> {
+pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     match hit_test(model, &view, frame, click.at) {
-        Hit::Message(id) => {
+        WireClickTarget::Message(id) => {
             if model.wire.list.selected != Some(id) {
                 select_message(model, Some(id));
             }
             model.wire.is_detail_focused = click.is_double;
         }
-        Hit::Field(index) => {
+        WireClickTarget::Field(index) => {
             model.wire.is_detail_focused = true;
             model.wire.fields.select(index, Some(()));
         }
-        Hit::Detail => model.wire.is_detail_focused = true,
-        Hit::Nothing => return None,
+        WireClickTarget::Detail => model.wire.is_detail_focused = true,
+        WireClickTarget::Nothing => return None,
     }
     Some(Vec::new())
 }
 
 /// One step up: from the fields to the list, to the newest message, to all messages, to the cluster.
 pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if dismiss(model) {
+    if dismiss_notices(model) {
         return Vec::new();
     }
     let wire = &mut model.wire;
@@ -176,25 +176,27 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     changes::open_menu(model, format!("{} to {}", message.api, endpoint_name(&message.to)), items)
 }
 
-fn message_kind(message: &WireMessage) -> String {
+fn message_kind(message: &MessageRow) -> String {
     format!("{} {}", message.api, if message.is_response { "answer" } else { "request" })
 }
 
 /// The command that drops the next similar message.
-fn drop_command(message: &WireMessage) -> String {
+fn drop_command(message: &MessageRow) -> String {
     let kind = if message.is_response { "response" } else { "request" };
     // A broker drops messages that it sends, and those from its clients.
     let broker = match (&message.from, &message.to) {
-        (WireEnd::Broker(id), _) | (WireEnd::Client(_), WireEnd::Broker(id)) => format!(" --broker {id}"),
-        (WireEnd::Client(_), WireEnd::Client(_)) => String::new(),
+        (MessageEndpoint::Broker(id), _) | (MessageEndpoint::Client(_), MessageEndpoint::Broker(id)) => {
+            format!(" --broker {id}")
+        }
+        (MessageEndpoint::Client(_), MessageEndpoint::Client(_)) => String::new(),
     };
     format!("drop next {kind} of {}{broker}", message.api)
 }
 
 /// The name of an end in the command language.
-fn endpoint_name(end: &WireEnd) -> String {
+fn endpoint_name(end: &MessageEndpoint) -> String {
     match end {
-        WireEnd::Client(_) => "clients".to_owned(),
-        WireEnd::Broker(id) => id.to_string(),
+        MessageEndpoint::Client(_) => "clients".to_owned(),
+        MessageEndpoint::Broker(id) => id.to_string(),
     }
 }

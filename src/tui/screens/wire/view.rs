@@ -1,4 +1,4 @@
-//! Draws the Wire screen: a ladder of messages, and the details of the selected one.
+//! Draws the Wire screen: a sequence diagram of messages, and the details of the selected one.
 //!
 //! ```text
 //!          ▸ orders-app  ● broker 1 ★  ✕ broker 2   │ Produce v12 ──────── 118 bytes
@@ -9,49 +9,49 @@
 //! Invariants: drawing and clicks use the same layout. Without a selection the host chooses the message (the next to
 //! arrive while time is paused, else the newest).
 //!
-//! Not here: the ladder (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
+//! Not here: the diagram (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
 
 use super::{detail, sequence_diagram};
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::{format_count, format_span};
+use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
+use kafkarium_observer::view::{ClockMode, ClusterView, MessageDelivery, MessageRow, MessagesView};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.
 const IN_FLIGHT_ROWS: u16 = 4;
 
 /// The panes: insides of panels, one cell from their borders.
-struct WireLayout {
-    /// The ladder's panel and its inside, unless only the fields are shown.
+struct WireScreenLayout {
+    /// The diagram's panel and its inside, unless only the fields are shown.
     diagram: Option<(Rect, Rect)>,
     in_flight: Option<(Rect, Rect)>,
-    /// The fields, unless only the ladder is shown.
+    /// The fields, unless only the diagram is shown.
     detail: Option<(Rect, Rect)>,
 }
 
-impl WireLayout {
-    fn new(model: &Model, view: &ClusterView, wire: &WireView, frame: FrameLayout) -> WireLayout {
+impl WireScreenLayout {
+    fn new(model: &Model, view: &ClusterView, wire: &MessagesView, frame: ScreenLayout) -> WireScreenLayout {
         let body = frame.body;
         let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
         let framed = |area: Rect| (area, area.inner(Margin::new(2, 1)));
         let has_flight = !matches!(view.clock, ClockMode::Live { .. }) || !wire.breaks.is_empty();
-        if frame.width < WidthClass::Medium || frame.height < HeightClass::Middle {
+        if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
             let rows = u16::from(has_flight && !model.wire.is_detail_focused);
             let (list, flight) = split_below(body, rows);
             return match model.wire.is_detail_focused {
-                true => WireLayout { diagram: None, in_flight: None, detail: Some(narrow(body)) },
-                false => WireLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
+                true => WireScreenLayout { diagram: None, in_flight: None, detail: Some(narrow(body)) },
+                false => WireScreenLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
             };
         }
         let right = (body.width / 3).clamp(36, 56);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
         let (list, flight) = split_below(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
-        WireLayout { diagram: Some(framed(list)), in_flight: flight.map(framed), detail: Some(framed(side)) }
+        WireScreenLayout { diagram: Some(framed(list)), in_flight: flight.map(framed), detail: Some(framed(side)) }
     }
 }
 
@@ -63,13 +63,13 @@ fn split_below(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
 }
 
 /// The number of rows for messages.
-pub(super) fn rows_in_view(frame: FrameLayout) -> usize {
-    usize::from(frame.body.height.saturating_sub(if frame.height > HeightClass::Short { 4 } else { 2 }))
+pub(super) fn rows_in_view(frame: ScreenLayout) -> usize {
+    usize::from(frame.body.height.saturating_sub(if frame.height > HeightBreakpoint::Short { 4 } else { 2 }))
 }
 
 /// The target of a click.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Hit {
+pub(super) enum WireClickTarget {
     /// A message, by its id.
     Message(u64),
     /// A field of the message, by index.
@@ -81,64 +81,67 @@ pub(super) enum Hit {
 }
 
 /// The target at a cell.
-pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: FrameLayout, (x, y): (u16, u16)) -> Hit {
-    let Some(wire) = &view.wire else { return Hit::Nothing };
-    let panes = WireLayout::new(model, view, wire, frame);
+pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> WireClickTarget {
+    let Some(wire) = &view.wire else { return WireClickTarget::Nothing };
+    let panes = WireScreenLayout::new(model, view, wire, frame);
     let is_in = |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
     if let Some((_, inside)) = is_in(panes.diagram) {
-        return sequence_diagram::message_at(model, view, wire, inside, y).map_or(Hit::Nothing, Hit::Message);
+        return sequence_diagram::message_at(model, view, wire, inside, y)
+            .map_or(WireClickTarget::Nothing, WireClickTarget::Message);
     }
     if let Some((_, inside)) = is_in(panes.in_flight) {
         let first = inside.y;
         let index = y.checked_sub(first).map(usize::from);
         let message = index.and_then(|index| in_flight(wire).into_iter().nth(index));
-        return message.map_or(Hit::Nothing, |message| Hit::Message(message.id));
+        return message.map_or(WireClickTarget::Nothing, |message| WireClickTarget::Message(message.id));
     }
     match is_in(panes.detail) {
-        Some((_, inside)) => detail::field_at(model, wire, inside, x, y).map_or(Hit::Detail, Hit::Field),
-        None => Hit::Nothing,
+        Some((_, inside)) => {
+            detail::field_at(model, wire, inside, x, y).map_or(WireClickTarget::Detail, WireClickTarget::Field)
+        }
+        None => WireClickTarget::Nothing,
     }
 }
 
 /// Draws the screen into the frame's body.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let body = frame.body;
     let Some(wire) = &view.wire else {
         let text = "Recording begins with the next picture.";
         pen.text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
         return;
     };
-    let panes = WireLayout::new(model, view, wire, frame);
+    let panes = WireScreenLayout::new(model, view, wire, frame);
     let theme = pen.theme;
     let (on_detail, dim) = (model.wire.is_detail_focused, theme.fg(ColorRole::Dim));
     if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
-            let facts = [styled(filter_text(model, wire), dim)];
-            pen.draw_pane(outside, "Messages", &facts, !on_detail);
+            let details = [styled(filter_text(model, wire), dim)];
+            pen.draw_pane(outside, "Messages", &details, !on_detail);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
-            let facts = [styled("in the order of arrival", dim)];
-            pen.draw_pane(outside, "In flight", &facts, false);
+            let details = [styled("in the order of arrival", dim)];
+            pen.draw_pane(outside, "In flight", &details, false);
         }
         draw_in_flight(pen, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.detail {
         if outside.height > inside.height {
-            let (title, facts) = detail::titles(wire);
-            pen.draw_pane(outside, &title, &[styled(facts, dim)], on_detail);
+            let (title, details) = detail::panel_titles(wire);
+            pen.draw_pane(outside, &title, &[styled(details, dim)], on_detail);
         }
         detail::draw(pen, model, wire, inside);
     }
 }
 
 /// The messages in flight, in the order of arrival; those that a link holds come last.
-pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
-    let mut messages: Vec<&WireMessage> = wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
-    let arrives = |message: &WireMessage| match message.state {
-        WireState::InFlight(Some(at_us)) => at_us,
+pub(super) fn in_flight(wire: &MessagesView) -> Vec<&MessageRow> {
+    let mut messages: Vec<&MessageRow> = wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
+    let arrives = |message: &MessageRow| match message.state {
+        MessageDelivery::InFlight(Some(at_us)) => at_us,
         _ => u64::MAX,
     };
     messages.sort_by_key(|message| (arrives(message), message.id));
@@ -146,7 +149,7 @@ pub(super) fn in_flight(wire: &WireView) -> Vec<&WireMessage> {
 }
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
-fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: Rect) {
+fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &MessagesView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight(wire);
     let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
@@ -171,16 +174,16 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: 
             continue;
         };
         let (chip, style) = match index {
-            0 => (" next ".to_owned(), theme.chip(ColorRole::Focus)),
+            0 => (" next ".to_owned(), theme.badge(ColorRole::Focus)),
             _ => (format!("{:>4}  ", index + 1), theme.fg(ColorRole::Dim)),
         };
         let more = messages.len().saturating_sub(usize::from(area.height));
         let is_last = y + 1 == area.bottom() && more > 0;
         let pieces = [
             styled(chip, style),
-            styled(format!(" {}", message.summary), theme.bold(sequence_diagram::message_role(message))),
+            styled(format!(" {}", message.summary), theme.bold(sequence_diagram::message_color(message))),
             styled(format!("  {} → {}", message.from, message.to), theme.fg(ColorRole::Text)),
-            styled(format!("   {}", format_progress(wire, message)), theme.fg(ColorRole::Dim)),
+            styled(format!("   {}", format_transit_progress(wire, message)), theme.fg(ColorRole::Dim)),
             styled(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(ColorRole::Faint)),
         ];
         let at = pen.styled_text(area.x, y, end.saturating_sub(area.x + 1), &pieces);
@@ -193,19 +196,19 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: 
 }
 
 /// `62 % of 5 ms`.
-fn format_progress(wire: &WireView, message: &WireMessage) -> String {
-    let WireState::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
+fn format_transit_progress(wire: &MessagesView, message: &MessageRow) -> String {
+    let MessageDelivery::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
     let transit_us = at_us.saturating_sub(message.sent_us).max(1);
     let elapsed_us = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
     let long = if transit_us < 10_000 {
         format!("{}.{} ms", transit_us / 1_000, transit_us / 100 % 10)
     } else {
-        format_span(transit_us / 1_000)
+        format_duration(transit_us / 1_000)
     };
     format!("{} % of {long}", elapsed_us * 100 / transit_us)
 }
 
-fn filter_text(model: &Model, wire: &WireView) -> String {
+fn filter_text(model: &Model, wire: &MessagesView) -> String {
     let shown = wire.messages.len();
     let lost = if wire.lost > 0 { format!("   {} not recorded", format_count(wire.lost)) } else { String::new() };
     let routine = if model.wire.shows_routine { "" } else { "   heartbeats and empty fetches hidden" };

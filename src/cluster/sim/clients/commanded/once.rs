@@ -35,14 +35,14 @@ impl SimOneShotProducer {
 
     pub(super) fn prepare(&mut self, cx: &ClientContext) {
         self.begins_at = None;
-        self.client.fill(cx.now.as_millis(), cx.wall.0);
+        self.client.queue_records(cx.now.as_millis(), cx.wall.0);
     }
 
     pub(super) fn collect_results(&mut self, now: Instant) {
         let outcome = self.client.collect_deliveries();
         if let Err(error) = outcome {
             self.outcome.get_or_insert(Err(error.to_string()));
-        } else if self.client.written().is_some() {
+        } else if self.client.summary().is_some() {
             self.outcome.get_or_insert(Ok(()));
         } else {
             // The rest of a large batch follows.

@@ -5,24 +5,28 @@
 
 use super::advance_until;
 use super::query::newest_image;
-use crate::sim::clients::{ClientRole, CommandClient, SimClient, SimClientId, SimOneShotProducer, TopicCreator};
-use crate::sim::run::timeline::Timeline;
+use crate::sim::clients::{
+    SimClient, SimClientId, SimClientRole, SimOneShotProducer, SimTopicCreator, SimWorkloadClient,
+};
+use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{World, wall_time};
 use kafkarium_admin::reassignment::{Reassigner, ReassignmentRunner};
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
-use kafkarium_command::values::Rate;
-use kafkarium_command::{Acknowledgement, BackgroundConsumer, ConsumeOptions, DEMO_TOPICS, ProduceOptions, Reply};
+use kafkarium_command::values::RecordRate;
+use kafkarium_command::{
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceOptions, Reply,
+};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::LoadId;
+use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::any_consumer::AnyConsumer;
-use kafkarium_workload::commands::{ConsumerAction, WorkloadClients};
-use kafkarium_workload::consumers::{LedgerConsumer, PacedConsumer};
+use kafkarium_workload::commands::{ConsumerControlAction, WorkloadClients};
+use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
-    COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, OneShotConsumer, OneShotProducer,
-    ProduceJob, RecordSource, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
-    start_position, to_tail_record,
+    COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, LoadRecordSource, OneShotConsumer,
+    OneShotProducer, ProduceJob, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
+    start_position, to_display_record,
 };
 use std::time::Duration;
 
@@ -32,7 +36,7 @@ const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The clients that commands start in a simulated cluster.
-pub(super) struct SimWorkload<'a>(pub &'a mut Timeline);
+pub(super) struct SimWorkload<'a>(pub &'a mut SimTimeline);
 
 impl WorkloadClients for SimWorkload<'_> {
     fn start_demo(&mut self) -> bool {
@@ -42,20 +46,20 @@ impl WorkloadClients for SimWorkload<'_> {
         let now = self.0.now();
         let are_there = partition_count(self.0.world(), &demo_topics(), 0) > 0;
         let world = &mut self.0.run_mut().world;
-        add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::from_request(create_demo_topics()))));
+        add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::from_request(create_demo_topics()))));
         for number in 1..=DEMO_READERS {
             let inner = demo_reader(DEMO_SESSION_TIMEOUT_MS, !are_there);
-            let steady = PacedConsumer::new(&demo_reader_name(number), DEMO_GROUP, inner, now);
-            add_client(world, ClientRole::Command(CommandClient::GroupMember(Box::new(steady))));
+            let consumer = RateLimitedConsumer::new(&demo_reader_name(number), DEMO_GROUP, inner, now);
+            add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(consumer))));
         }
-        start_load_with_reader(self.0, DEMO, RecordSource::Demo);
+        start_load_with_reader(self.0, DEMO, LoadRecordSource::Demo);
         true
     }
 
     fn start_load(&mut self, produce: &ProduceOptions) -> bool {
         let is_free = !is_load_running(self.0.world(), produce.load_name());
         if is_free {
-            start_load_with_reader(self.0, produce.load_name(), RecordSource::Command(Box::new(produce.clone())));
+            start_load_with_reader(self.0, produce.load_name(), LoadRecordSource::Command(Box::new(produce.clone())));
         }
         is_free
     }
@@ -74,11 +78,13 @@ impl WorkloadClients for SimWorkload<'_> {
         }
         let mut names: Vec<String> = selected.into_iter().map(|(_, name)| name).collect();
         if names.iter().any(|name| name == DEMO) {
-            leave_groups(world, |steady| steady.group == DEMO_GROUP, now);
+            leave_groups(world, |consumer| consumer.group == DEMO_GROUP, now);
         }
         if name.is_none() {
-            let own =
-                world.clients.values_mut().filter(|client| client.as_command().is_none() && !client.is_quiet(now));
+            let own = world
+                .clients
+                .values_mut()
+                .filter(|client| client.as_command().is_none() && !client.has_stopped_writing(now));
             let own: Vec<_> = own.map(|client| client.wind_down(now)).collect();
             if !own.is_empty() {
                 names.push(format!("{} producers of the seed", own.len()));
@@ -89,21 +95,24 @@ impl WorkloadClients for SimWorkload<'_> {
 
     fn produce_once(&mut self, produce: &ProduceOptions) -> Reply {
         let writer = SimOneShotProducer::new(OneShotProducer::new(ProduceJob::from_command(produce)));
-        let id = add_client(&mut self.0.run_mut().world, ClientRole::Command(CommandClient::Writer(Box::new(writer))));
+        let id = add_client(
+            &mut self.0.run_mut().world,
+            SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),
+        );
         let topic = &produce.topic;
-        let Some(CommandClient::Writer(writer)) = run_until_done(self.0, id) else {
+        let Some(SimWorkloadClient::Writer(writer)) = run_until_done(self.0, id) else {
             return Reply::timed_out(format!("{topic}: not acknowledged in time"));
         };
-        match (writer.outcome.clone(), writer.client().written()) {
+        match (writer.outcome.clone(), writer.client().summary()) {
             (Some(Ok(())), Some(written)) => written.to_reply(topic),
             (Some(Err(reason)), _) => Reply::failed(format!("{topic}: {reason}")),
             _ => Reply::timed_out(format!("{topic}: not acknowledged in {} s", COMMAND_TIMEOUT.as_secs())),
         }
     }
 
-    fn start_consumer(&mut self, join: &BackgroundConsumer) -> bool {
+    fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
         let name = &join.name;
-        if group_members(self.0.world()).any(|(_, steady)| steady.name == *name) {
+        if group_members(self.0.world()).any(|(_, consumer)| consumer.name == *name) {
             return false;
         }
         let now = self.0.now();
@@ -112,36 +121,36 @@ impl WorkloadClients for SimWorkload<'_> {
         let options =
             ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
         let inner = AnyConsumer::new(&join.consume, options, || world.rng().uuid().to_string());
-        let reader = PacedConsumer::from_command(join, inner, now);
-        add_client(world, ClientRole::Command(CommandClient::GroupMember(Box::new(reader))));
+        let reader = RateLimitedConsumer::from_command(join, inner, now);
+        add_client(world, SimClientRole::Command(SimWorkloadClient::GroupMember(Box::new(reader))));
         true
     }
 
     fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
         let now = self.0.now();
-        let is_selected = |steady: &PacedConsumer| name.is_none_or(|name| name == steady.name);
+        let is_selected = |consumer: &RateLimitedConsumer| name.is_none_or(|name| name == consumer.name);
         let names: Vec<String> = group_members(self.0.world())
-            .filter(|(_, steady)| is_selected(steady))
-            .map(|(_, steady)| steady.name.clone())
+            .filter(|(_, consumer)| is_selected(consumer))
+            .map(|(_, consumer)| consumer.name.clone())
             .collect();
-        leave_groups(&mut self.0.run_mut().world, |steady| names.contains(&steady.name), now);
+        leave_groups(&mut self.0.run_mut().world, |consumer| names.contains(&consumer.name), now);
         names
     }
 
-    fn control_consumer(&mut self, name: &str, how: ConsumerAction) -> bool {
-        let found = group_members(self.0.world()).find(|(_, steady)| steady.name == *name).map(|(id, _)| id);
+    fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool {
+        let found = group_members(self.0.world()).find(|(_, consumer)| consumer.name == *name).map(|(id, _)| id);
         let Some(id) = found else { return false };
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
-        match how {
-            ConsumerAction::Kill => drop(world.remove_client(id)),
-            ConsumerAction::Pause => world.pause_client(id),
-            ConsumerAction::Slow(rate) => set_pace(world, id, Some(rate), now),
-            ConsumerAction::Resume => {
-                set_pace(world, id, None, now);
+        match action {
+            ConsumerControlAction::Kill => drop(world.remove_client(id)),
+            ConsumerControlAction::Pause => world.pause_client(id),
+            ConsumerControlAction::Slow(rate) => set_consumer_rate(world, id, Some(rate), now),
+            ConsumerControlAction::Resume => {
+                set_consumer_rate(world, id, None, now);
                 world.resume_client(id);
             }
-            ConsumerAction::Acknowledge(with) => return acknowledge(world, id, with),
+            ConsumerControlAction::Acknowledge(with) => return set_acknowledgement(world, id, with),
         }
         true
     }
@@ -159,26 +168,31 @@ impl WorkloadClients for SimWorkload<'_> {
         };
         let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
         let reader = OneShotConsumer::new(inner, consume.clone(), now);
-        let id = add_client(world, ClientRole::Command(CommandClient::Reader(Box::new(reader))));
-        let Some(CommandClient::Reader(reader)) = run_until_done(self.0, id) else {
+        let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
+        let Some(SimWorkloadClient::Reader(reader)) = run_until_done(self.0, id) else {
             return Reply::failed("the reader ended without a word");
         };
         match reader.outcome() {
-            Some(Ok(records)) => records_reply(&consume.topic, &records.iter().map(to_tail_record).collect::<Vec<_>>()),
+            Some(Ok(records)) => {
+                records_reply(&consume.topic, &records.iter().map(to_display_record).collect::<Vec<_>>())
+            }
             Some(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),
             None => Reply::timed_out(format!("{}: nothing more comes", consume.topic)),
         }
     }
 
-    fn start_mover(&mut self, mover: Reassigner) {
+    fn start_reassigner(&mut self, mover: Reassigner) {
         let inner = ReassignmentRunner::new(mover, self.0.now().as_millis());
-        add_client(&mut self.0.run_mut().world, ClientRole::Command(CommandClient::Reassignment(Box::new(inner))));
+        add_client(
+            &mut self.0.run_mut().world,
+            SimClientRole::Command(SimWorkloadClient::Reassignment(Box::new(inner))),
+        );
     }
 
-    fn stop_movers(&mut self) {
+    fn stop_reassigners(&mut self) {
         let world = &mut self.0.run_mut().world;
         for client in world.clients.values_mut() {
-            if let Some(CommandClient::Reassignment(inner)) = client.as_command_mut() {
+            if let Some(SimWorkloadClient::Reassignment(inner)) = client.as_command_mut() {
                 inner.stop();
             }
         }
@@ -188,31 +202,31 @@ impl WorkloadClients for SimWorkload<'_> {
         let world = self.0.world();
         let now = world.now;
         let loads: Vec<SimClientId> =
-            all_loads(world).filter(|(_, load)| load.writes_to(topic)).map(|(id, _)| id).collect();
-        let reads_it = |commanded: &CommandClient| matches!(commanded, CommandClient::LedgerReader(following) if following.topics == [topic]);
+            all_loads(world).filter(|(_, load)| load.writes_only_to(topic)).map(|(id, _)| id).collect();
+        let reads_it = |command_client: &SimWorkloadClient| matches!(command_client, SimWorkloadClient::LedgerReader(following) if following.topics == [topic]);
         let readers: Vec<SimClientId> =
-            command_clients(world).filter(|(_, commanded)| reads_it(commanded)).map(|(id, _)| id).collect();
+            command_clients(world).filter(|(_, command_client)| reads_it(command_client)).map(|(id, _)| id).collect();
         let world = &mut self.0.run_mut().world;
         loads.into_iter().for_each(|id| end_load(world, id, now));
         readers.into_iter().for_each(|id| _ = world.remove_client(id));
-        world.commanded_ledger.on_topic_deleted(topic);
+        world.command_ledger.on_topic_deleted(topic);
     }
 }
 
 /// Adds a client. Returns its id.
-fn add_client(world: &mut World, role: ClientRole) -> SimClientId {
+fn add_client(world: &mut World, role: SimClientRole) -> SimClientId {
     let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
     let id = world.next_client_id();
     world.add_client(SimClient::new(id, role, brokers));
     id
 }
 
-fn command_clients(world: &World) -> impl Iterator<Item = (SimClientId, &CommandClient)> {
+fn command_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWorkloadClient)> {
     world.clients.values().filter_map(|client| Some((client.id(), client.as_command()?)))
 }
 
 /// Starts a load and its reader.
-fn start_load_with_reader(timeline: &mut Timeline, name: &str, source: RecordSource) {
+fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRecordSource) {
     let now = timeline.now();
     let (topics, partitions) = (source.topics(), source.partitions());
     let count = partition_count(timeline.world(), &topics, partitions.len());
@@ -221,18 +235,18 @@ fn start_load_with_reader(timeline: &mut Timeline, name: &str, source: RecordSou
     let world = &mut timeline.run_mut().world;
     let client_id = format!("kafkarium-{name}-reader");
     let following = LedgerConsumer::new(topics, partitions, start, client_id);
-    add_client(world, ClientRole::Command(CommandClient::LedgerReader(Box::new(following))));
+    add_client(world, SimClientRole::Command(SimWorkloadClient::LedgerReader(Box::new(following))));
     let count = match &source {
         // It creates its topics first.
-        RecordSource::Demo => {
+        LoadRecordSource::Demo => {
             DEMO_TOPICS.iter().map(|(_, partitions)| usize::try_from(*partitions).expect("a few")).sum()
         }
-        RecordSource::Command(_) => count,
+        LoadRecordSource::Command(_) => count,
     };
-    let id = LoadId(u64::from(world.next_client_id().0));
-    world.commanded_ledger.start_load(id, source.acks());
+    let id = WorkloadId(u64::from(world.next_client_id().0));
+    world.command_ledger.start_load(id, source.acks());
     let load = LoadProducer::new(name, source, count, id, LOAD_INTERVAL, now);
-    add_client(world, ClientRole::Command(CommandClient::Load(Box::new(load))));
+    add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
 
 /// How many partitions a reader will read: all of the topics, or `named` at most if that is not 0.
@@ -243,8 +257,8 @@ fn partition_count(world: &World, topics: &[String], named: usize) -> usize {
 }
 
 fn all_loads(world: &World) -> impl Iterator<Item = (SimClientId, &LoadProducer)> {
-    command_clients(world).filter_map(|(id, commanded)| {
-        if let CommandClient::Load(load) = commanded { Some((id, &**load)) } else { None }
+    command_clients(world).filter_map(|(id, command_client)| {
+        if let SimWorkloadClient::Load(load) = command_client { Some((id, &**load)) } else { None }
     })
 }
 
@@ -253,63 +267,63 @@ fn is_load_running(world: &World, name: &str) -> bool {
 }
 
 fn end_load(world: &mut World, id: SimClientId, now: Instant) {
-    if let Some(CommandClient::Load(load)) = world.clients.get_mut(&id).and_then(|client| client.as_command_mut()) {
+    if let Some(SimWorkloadClient::Load(load)) = world.clients.get_mut(&id).and_then(|client| client.as_command_mut()) {
         load.stop(now);
     }
     world.poll_client_soon(id);
 }
 
-/// Members leave their group.
-fn leave_groups(world: &mut World, is_selected: impl Fn(&PacedConsumer) -> bool, now: Instant) {
+/// Makes the selected consumers leave their groups.
+fn leave_groups(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) -> bool, now: Instant) {
     let selected = command_clients(world)
-        .filter(|(_, commanded)| matches!(commanded, CommandClient::GroupMember(steady) if is_selected(steady)));
+        .filter(|(_, command_client)| matches!(command_client, SimWorkloadClient::GroupMember(consumer) if is_selected(consumer)));
     let selected: Vec<SimClientId> = selected.map(|(id, _)| id).collect();
     for id in selected {
         // A paused member cannot leave.
         world.resume_client(id);
-        if let Some(CommandClient::GroupMember(steady)) =
+        if let Some(SimWorkloadClient::GroupMember(consumer)) =
             world.clients.get_mut(&id).and_then(|client| client.as_command_mut())
         {
-            steady.leave(now);
+            consumer.leave(now);
         }
         world.poll_client_soon(id);
     }
 }
 
-/// False if it is in no share group.
-fn acknowledge(world: &mut World, id: SimClientId, with: Acknowledgement) -> bool {
+/// Sets how a consumer acknowledges records. Returns false if it is in no share group.
+fn set_acknowledgement(world: &mut World, id: SimClientId, acknowledgement: AcknowledgeTypeArg) -> bool {
     match world.clients.get_mut(&id).and_then(|client| client.as_command_mut()) {
-        Some(CommandClient::GroupMember(steady)) => steady.set_acknowledgement(with),
+        Some(SimWorkloadClient::GroupMember(consumer)) => consumer.set_acknowledgement(acknowledgement),
         _ => false,
     }
 }
 
-fn set_pace(world: &mut World, id: SimClientId, rate: Option<Rate>, now: Instant) {
-    if let Some(CommandClient::GroupMember(steady)) =
+fn set_consumer_rate(world: &mut World, id: SimClientId, rate: Option<RecordRate>, now: Instant) {
+    if let Some(SimWorkloadClient::GroupMember(consumer)) =
         world.clients.get_mut(&id).and_then(|client| client.as_command_mut())
     {
-        steady.set_rate(rate, now);
+        consumer.set_rate(rate, now);
     }
     world.poll_client_soon(id);
 }
 
-/// Members that stay and have not left.
-fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &PacedConsumer)> {
-    let steady = command_clients(world).filter_map(|(id, commanded)| match commanded {
-        CommandClient::GroupMember(steady) => Some((id, &**steady)),
+/// The background consumers that have not left their groups.
+fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimitedConsumer)> {
+    let consumer = command_clients(world).filter_map(|(id, command_client)| match command_client {
+        SimWorkloadClient::GroupMember(consumer) => Some((id, &**consumer)),
         _ => None,
     });
-    steady.filter(|(_, steady)| steady.is_running())
+    consumer.filter(|(_, consumer)| consumer.is_running())
 }
 
 /// Advances virtual time until a client is done, and removes the client.
-fn run_until_done(timeline: &mut Timeline, id: SimClientId) -> Option<CommandClient> {
+fn run_until_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
         world.clients.get(&id).is_none_or(|client| client.is_done(world.now) && !client.connections.has_queued())
     };
     advance_until(timeline, ONE_SHOT_TIMEOUT_MS, is_done);
     match timeline.run_mut().world.remove_client(id)?.role {
-        ClientRole::Command(commanded) => Some(commanded),
+        SimClientRole::Command(command_client) => Some(command_client),
         _ => None,
     }
 }

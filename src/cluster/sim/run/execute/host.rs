@@ -2,25 +2,26 @@
 
 use super::clients::SimWorkload;
 use super::query::{self, leader_of, newest_image, pipelines};
-use super::tail::SimTail;
+use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_elections, resolve_brokers};
-use crate::execute::{BrokerInfo, DiskFault, Host, NOT_SECURED_ERROR, ProcessState, StopMode};
-use crate::sim::run::RunPhase;
-use crate::sim::run::timeline::Timeline;
+use crate::execute::{BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, NOT_SECURED_ERROR};
+use crate::sim::run::SimPhase;
+use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::disk::DiskFailure;
-use crate::sim::world::{PowerState, SimNode, World};
+use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
-use kafkarium_command::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
+use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, Command, DisplayRecord, DropCommand, ElectCommand, LinkCommand, MessageDirection, Predicate, Reply,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropCommand, ElectCommand, LinkCommand, Reply,
+    RequestOrResponse,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::io::LogRead;
+use kafkarium_engine::io::LogReader;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::ReportScope;
-use kafkarium_observer::view::{BrokerState, Pipelines, ReadRequest, TailBatch};
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TailBatch, TopicReadRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
 use kafkarium_workload::commands::WorkloadClients;
@@ -28,26 +29,26 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-fn node_mut(timeline: &mut Timeline, id: BrokerId) -> &mut SimNode {
+fn node_mut(timeline: &mut SimTimeline, id: BrokerId) -> &mut SimBroker {
     timeline.run_mut().world.nodes.get_mut(&id).expect("a broker that was resolved")
 }
 
 /// Sends what a link has held, if possible.
-fn release_held(world: &mut World, link: Link, released: Vec<PeerMessage>) {
+fn send_held_messages(world: &mut World, link: Link, released: Vec<PeerMessage>) {
     for message in released {
-        world.transmit(link.0, link.1, world.now, message);
+        world.schedule_delivery(link.0, link.1, world.now, message);
     }
-    world.release_stopped(link);
+    world.release_stalled(link);
 }
 
 /// What a broker does, or how it has ended.
-fn broker_state(timeline: &Timeline, id: BrokerId) -> BrokerState {
+fn broker_state(timeline: &SimTimeline, id: BrokerId) -> BrokerState {
     let state = query::broker_state(timeline.world(), id).unwrap_or(BrokerState::Killed);
     if state.is_dead() { timeline.exit_state(id).unwrap_or(state) } else { state }
 }
 
-impl Host for Timeline {
-    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
+impl ClusterHost for SimTimeline {
+    fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Message(command) => {
                 self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::done)
@@ -81,17 +82,17 @@ impl Host for Timeline {
         query(self.world())
     }
 
-    fn pipelines(&mut self) -> Pipelines {
+    fn pipelines(&mut self) -> PipelineGraph {
         pipelines(self.world())
     }
 
     /// Reads records without a trace in the run, and without virtual time.
-    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
-        let TailBatch { records, problem, .. } = SimTail::new(request).poll(self.world(), max);
-        if records.is_empty() && !problem.is_empty() { Err(problem) } else { Ok(records) }
+    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let TailBatch { records, problem: error, .. } = SimTailReader::new(request).poll(self.world(), max);
+        if records.is_empty() && !error.is_empty() { Err(error) } else { Ok(records) }
     }
 
-    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
+    fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
         advance_until(self, within_ms, |world| predicate.check(world).holds);
         predicate.check(self.world())
@@ -101,11 +102,11 @@ impl Host for Timeline {
         newest_image(self.world()).cloned()
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
         self.world().nodes.get(&id).map(|node| match node.power {
-            PowerState::On => ProcessState::Running,
-            PowerState::Suspended => ProcessState::Suspended,
-            PowerState::Off => ProcessState::Ended,
+            SimProcessState::On => BrokerProcessState::Running,
+            SimProcessState::Suspended => BrokerProcessState::Suspended,
+            SimProcessState::Off => BrokerProcessState::Ended,
         })
     }
 
@@ -114,14 +115,14 @@ impl Host for Timeline {
         Some((config.directory, config.initial_voters.contains_key(&id)))
     }
 
-    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
+    fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
         let world = self.world();
         let image = newest_image(world);
         let count = |is_counted: &dyn Fn(&PartitionState) -> bool| {
             let states = image.into_iter().flat_map(|image| image.partitions());
             u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count()).unwrap_or(u32::MAX)
         };
-        let listed = |(id, node): (&BrokerId, &SimNode)| BrokerInfo {
+        let listed = |(id, node): (&BrokerId, &SimBroker)| BrokerListEntry {
             id: *id,
             port: node.config.port,
             state: broker_state(self, *id),
@@ -133,17 +134,17 @@ impl Host for Timeline {
     }
 
     /// A broker whose controlled shutdown takes too long is killed, as by a service manager.
-    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
+    fn stop_broker(&mut self, id: BrokerId, mode: BrokerStopMode) {
         let run = self.run_mut();
-        match how {
-            StopMode::Kill => run.world.kill(id),
-            StopMode::PowerLoss => run.world.power_loss(id),
-            StopMode::Stop => {
-                run.world.resume(id);
-                let outcome = run.world.stop(id);
-                run.check(&outcome);
-                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| world.nodes[&id].power == PowerState::Off) {
-                    self.run_mut().world.kill(id);
+        match mode {
+            BrokerStopMode::Kill => run.world.kill_broker(id),
+            BrokerStopMode::PowerLoss => run.world.power_loss(id),
+            BrokerStopMode::Stop => {
+                run.world.resume_broker(id);
+                let outcome = run.world.stop_broker(id);
+                run.check_invariants(&outcome);
+                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| world.nodes[&id].power == SimProcessState::Off) {
+                    self.run_mut().world.kill_broker(id);
                 }
             }
         }
@@ -151,19 +152,19 @@ impl Host for Timeline {
 
     fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
         let world = &mut self.run_mut().world;
-        if is_suspended { world.suspend(id) } else { world.resume(id) }
+        if is_suspended { world.suspend_broker(id) } else { world.resume_broker(id) }
     }
 
     fn replace_disk(&mut self, id: BrokerId) -> Result<(), String> {
-        self.run_mut().world.wipe(id);
+        self.run_mut().world.wipe_disk(id);
         Ok(())
     }
 
     fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
         let run = self.run_mut();
-        let outcome = run.world.start(id);
-        run.check(&outcome);
-        if run.world.nodes[&id].power == PowerState::Off {
+        let outcome = run.world.start_broker(id);
+        run.check_invariants(&outcome);
+        if run.world.nodes[&id].power == SimProcessState::Off {
             return Err(format!("broker {id} cannot read its disk"));
         }
         Ok(())
@@ -188,36 +189,37 @@ impl Host for Timeline {
     }
 
     fn check_removal_allowed(&self) -> Result<(), String> {
-        if self.phase() != RunPhase::Interactive {
+        if self.phase() != SimPhase::Interactive {
             return Err("the brokers of a seed's run stay: its faults are meant for them".to_owned());
         }
         Ok(())
     }
 
-    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
+    fn remove_broker(&mut self, id: BrokerId) -> Result<(), String> {
         self.run_mut().world.remove_broker(id);
         Ok(())
     }
 
-    fn change_links(&mut self, command: &LinkCommand) {
+    fn apply_link_command(&mut self, command: &LinkCommand) {
         let world = &mut self.run_mut().world;
-        for (from, to) in command.link().directed() {
+        for (from, to) in command.link().directed_links() {
             let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
             if matches!(command, LinkCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
                 world.network.link_mut(from, to).is_cut = false;
             }
-            release_held(world, (from, to), released);
+            send_held_messages(world, (from, to), released);
         }
     }
 
     fn drop_next(&mut self, command: &DropCommand) {
         let DropCommand::Next { traffic, broker, count } = command;
-        let of_responses = traffic.direction == MessageDirection::Response;
-        let drops = DropRule { of_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
+        let drops_responses = traffic.direction == RequestOrResponse::Response;
+        let drops =
+            MessageDropRule { drops_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
         self.run_mut().world.links.drop_next(drops);
     }
 
-    fn change_disk(&mut self, id: BrokerId, fault: DiskFault) {
+    fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
         let node = node_mut(self, id);
         match fault {
             DiskFault::Slow(by) => node.write_delay = by,
@@ -227,10 +229,15 @@ impl Host for Timeline {
         }
     }
 
-    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String> {
+    fn corrupt_data(
+        &mut self,
+        id: BrokerId,
+        partition: Option<PartitionId>,
+        offset: Option<i64>,
+    ) -> Result<String, String> {
         let node = node_mut(self, id);
         // Damages the end of a stopped broker's journal; the next start truncates it.
-        if partition.is_none() && node.power == PowerState::Off && node.damage_tail().is_some() {
+        if partition.is_none() && node.power == SimProcessState::Off && node.damage_tail().is_some() {
             return Ok(String::new());
         }
         let disk = &mut node.disk;
@@ -245,7 +252,7 @@ impl Host for Timeline {
     }
 
     /// Simulated clients have no users of their own: only certificates can change.
-    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+    fn reissue_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
         let expired = self.run_mut().world.expired_certs.as_mut().ok_or(NOT_SECURED_ERROR)?;
         match ids {
             Some(ids) if is_expired => expired.extend(ids.iter().copied()),
@@ -260,14 +267,14 @@ impl Host for Timeline {
         world.expired_certs.iter_mut().for_each(BTreeSet::clear);
         world.network.heal();
         world.links.clear_drops();
-        let faulty: Vec<_> = world.links.faulty().map(|(link, _)| link).collect();
+        let faulty: Vec<_> = world.links.faulty_links().map(|(link, _)| link).collect();
         for (from, to) in faulty {
             let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());
-            release_held(world, (from, to), released);
+            send_held_messages(world, (from, to), released);
         }
         let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
         for id in ids {
-            self.run_mut().world.resume(id);
+            self.run_mut().world.resume_broker(id);
             let node = node_mut(self, id);
             node.heal_disk();
             node.skew_ms = 0;
@@ -296,7 +303,7 @@ impl Host for Timeline {
         self.undo_stack().clear();
     }
 
-    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
         Box::new(SimWorkload(self))
     }
 

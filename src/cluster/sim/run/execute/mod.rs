@@ -3,7 +3,7 @@
 //! Invariants: a command advances virtual time until its effect is complete. The same command at the same point in time has the same effect.
 //!
 //! Not here: the meaning and the reply of a command (`cluster/execute`), and the speed of time, which the host controls that shows the cluster
-//! (`stage`).
+//! (`interactive`).
 
 mod clients;
 mod host;
@@ -16,8 +16,8 @@ use kafkarium_client::RequestError;
 pub use query::newest_image;
 use query::{coordinator_of, has_groups};
 
-use crate::sim::run::timeline::Timeline;
-use crate::sim::world::{PowerState, World, wall_time};
+use crate::sim::run::timeline::SimTimeline;
+use crate::sim::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_command::predicate::ClusterQuery;
@@ -47,7 +47,7 @@ const ALIGNED_AFTER_MS: u64 = 100;
 const STARTUP_TIMEOUT_MS: u64 = 10_000;
 
 /// Executes a command.
-pub(in crate::sim) fn execute(timeline: &mut Timeline, command: &Command) -> Reply {
+pub(in crate::sim) fn execute(timeline: &mut SimTimeline, command: &Command) -> Reply {
     let makes_topics = matches!(
         command,
         Command::Demo | Command::Topic(TopicCommand::Create { .. }) | Command::Produce(ProduceCommand::Records(_))
@@ -72,7 +72,7 @@ fn may_lose_records(command: &Command) -> bool {
 }
 
 /// Lets the election timers of all voters but the leader end at the same moment.
-fn align_elections(timeline: &mut Timeline) -> Reply {
+fn align_elections(timeline: &mut SimTimeline) -> Reply {
     // Messages that a dead leader has sent would reset them.
     advance_until(timeline, IN_FLIGHT_MS, |_| false);
     let world = &mut timeline.run_mut().world;
@@ -83,7 +83,7 @@ fn align_elections(timeline: &mut Timeline) -> Reply {
 
 /// Whether every broker in its first run is unfenced: a live cluster is up before it gets commands.
 fn has_started_up(world: &World) -> bool {
-    let first_runs = world.nodes.values().filter(|node| node.incarnation == 1 && node.power == PowerState::On);
+    let first_runs = world.nodes.values().filter(|node| node.incarnation == 1 && node.power == SimProcessState::On);
     first_runs.filter_map(|node| node.broker.as_ref()).all(|broker| !broker.is_fenced())
 }
 
@@ -108,7 +108,7 @@ pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<B
             None => return Err(format!("{group} has no coordinator now")),
         },
         BrokerSelector::Killed => {
-            let dead = world.nodes.iter().filter(|(_, node)| node.power == PowerState::Off);
+            let dead = world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::Off);
             dead.map(|(id, _)| *id).collect()
         }
     };
@@ -119,9 +119,13 @@ pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<B
 ///
 /// # Errors
 /// If there is no such broker, or no election in time.
-pub(in crate::sim) fn pin_brokers(timeline: &mut Timeline, command: &Command) -> Result<Command, String> {
-    let now =
-        |timeline: &Timeline| resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector));
+pub(in crate::sim) fn resolve_command_brokers(
+    timeline: &mut SimTimeline,
+    command: &Command,
+) -> Result<Command, String> {
+    let now = |timeline: &SimTimeline| {
+        resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector))
+    };
     let found = now(timeline);
     if found.is_ok() || !awaits_election(timeline.world(), command) {
         return found;
@@ -148,13 +152,13 @@ pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool 
 }
 
 /// Advances virtual time until `condition` returns true. Returns whether it did.
-fn advance_until(timeline: &mut Timeline, milliseconds: u64, condition: impl Fn(&World) -> bool) -> bool {
+fn advance_until(timeline: &mut SimTimeline, milliseconds: u64, condition: impl Fn(&World) -> bool) -> bool {
     let end = timeline.now().plus_millis(milliseconds);
     loop {
         if condition(timeline.world()) {
             return true;
         }
-        if timeline.next_at().is_none_or(|at| at > end) || timeline.advance().is_none() {
+        if timeline.next_event_at().is_none_or(|at| at > end) || timeline.advance().is_none() {
             return false;
         }
     }
@@ -162,15 +166,15 @@ fn advance_until(timeline: &mut Timeline, milliseconds: u64, condition: impl Fn(
 
 /// Sends requests to simulated brokers, and advances time until they have responded.
 struct SimTransport<'a> {
-    timeline: &'a mut Timeline,
-    give_up_at: Instant,
+    timeline: &'a mut SimTimeline,
+    deadline: Instant,
     next: usize,
 }
 
 impl SimTransport<'_> {
-    fn new(timeline: &mut Timeline) -> SimTransport<'_> {
-        let give_up_at = timeline.now().plus_millis(COMMAND_TIMEOUT_MS);
-        SimTransport { timeline, give_up_at, next: 0 }
+    fn new(timeline: &mut SimTimeline) -> SimTransport<'_> {
+        let deadline = timeline.now().plus_millis(COMMAND_TIMEOUT_MS);
+        SimTransport { timeline, deadline, next: 0 }
     }
 
     /// Sends a request, and waits for the response for at most so many milliseconds.
@@ -182,7 +186,7 @@ impl SimTransport<'_> {
     ) -> Result<Response, RequestError> {
         let world = self.timeline.world();
         let running: Vec<BrokerId> =
-            world.nodes.iter().filter(|(_, node)| node.power == PowerState::On).map(|(id, _)| *id).collect();
+            world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).map(|(id, _)| *id).collect();
         let broker = match to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) if world.nodes.contains_key(&broker) => {
                 broker
@@ -204,7 +208,7 @@ impl SimTransport<'_> {
                 }
                 None => {}
             }
-            if self.timeline.next_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
+            if self.timeline.next_event_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
                 self.next += 1;
                 return Err(RequestError::connection(format!("broker {broker} does not answer")));
             }
@@ -229,6 +233,6 @@ impl Transport for SimTransport<'_> {
         let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(REQUEST_TIMEOUT_MS);
         advance_until(self.timeline, pause_ms, |_| false);
         // At the end of a run time passes no more.
-        self.timeline.next_at().is_some() && self.timeline.now() < self.give_up_at
+        self.timeline.next_event_at().is_some() && self.timeline.now() < self.deadline
     }
 }

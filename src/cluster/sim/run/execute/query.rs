@@ -5,10 +5,10 @@
 //! `observer/pipelines`). The state of records comes from their consumers.
 
 use crate::sim::run::observer_feed;
-use crate::sim::world::{PowerState, SimNode, World, wall_time};
+use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterQuery, GroupStats, PartitionMetric, ReplicaList, TopicAccess,
+    ClusterMetric, ClusterQuery, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -17,9 +17,9 @@ use kafkarium_engine::group;
 use kafkarium_engine::observe::SnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_observer::observation::groups::{group_state, group_stats};
-use kafkarium_observer::observation::{ClockReading, shares};
-use kafkarium_observer::pipelines::{GraphInput, GroupInput, build_pipelines};
-use kafkarium_observer::view::{BrokerState, ClockMode, PartitionName, Pipelines, SharePartitionView};
+use kafkarium_observer::observation::{ClusterTime, shares};
+use kafkarium_observer::pipelines::{PipelineGraphInput, PipelineGroupInput, build_pipelines};
+use kafkarium_observer::view::{BrokerState, ClockMode, PartitionName, PipelineGraph, SharePartitionView};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ pub fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
 
 /// Whether a broker runs and serves clients.
 fn is_serving(world: &World, id: BrokerId) -> bool {
-    let runs = |node: &&SimNode| node.power == PowerState::On;
+    let runs = |node: &&SimBroker| node.power == SimProcessState::On;
     world.nodes.get(&id).filter(runs).and_then(|node| node.broker.as_ref()).is_some_and(Broker::serves_clients)
 }
 
@@ -44,11 +44,11 @@ pub(super) fn broker_state(world: &World, id: BrokerId) -> Option<BrokerState> {
     let node = world.nodes.get(&id)?;
     let is_fenced = || newest_image(world).and_then(|image| image.brokers.get(&id)).is_none_or(|known| known.fenced);
     Some(match node.power {
-        PowerState::Off => BrokerState::Killed,
-        PowerState::Suspended => BrokerState::Suspended,
-        PowerState::On if !is_serving(world, id) => BrokerState::Starting,
-        PowerState::On if is_fenced() => BrokerState::Fenced,
-        PowerState::On => BrokerState::Running,
+        SimProcessState::Off => BrokerState::Killed,
+        SimProcessState::Suspended => BrokerState::Suspended,
+        SimProcessState::On if !is_serving(world, id) => BrokerState::Starting,
+        SimProcessState::On if is_fenced() => BrokerState::Fenced,
+        SimProcessState::On => BrokerState::Running,
     })
 }
 
@@ -70,14 +70,14 @@ pub(super) fn has_groups(world: &World) -> bool {
 }
 
 /// What clients do with topics.
-pub(super) fn pipelines(world: &World) -> Pipelines {
-    let Some(image) = newest_image(world) else { return Pipelines::default() };
+pub(super) fn pipelines(world: &World) -> PipelineGraph {
+    let Some(image) = newest_image(world) else { return PipelineGraph::default() };
     let mut groups = Vec::new();
     for (id, broker) in world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?))) {
         let snapshots = broker.groups().snapshot(image, &broker.config().cluster);
-        let led = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
-        groups.extend(led.map(|group| {
-            GroupInput::from_snapshot(group, |topic, partition| {
+        let coordinated = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
+        groups.extend(coordinated.map(|group| {
+            PipelineGroupInput::from_snapshot(group, |topic, partition| {
                 world.partition_metric(
                     PartitionMetric::HighWatermark,
                     &PartitionArg { topic: topic.to_owned(), partition },
@@ -88,8 +88,15 @@ pub(super) fn pipelines(world: &World) -> Pipelines {
     }
     groups.sort_by(|one, other| one.name.cmp(&other.name));
     let moment =
-        ClockReading { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ClockMode::default() };
-    build_pipelines(&GraphInput { moment, flows: &world.flows(), image, groups: &groups, topic: &|_| None, samples: 0 })
+        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ClockMode::default() };
+    build_pipelines(&PipelineGraphInput {
+        moment,
+        flows: &world.client_traffic(),
+        image,
+        groups: &groups,
+        topic: &|_| None,
+        samples: 0,
+    })
 }
 
 /// The partitions that a share group reads, as their leaders report them.
@@ -118,30 +125,26 @@ impl ClusterQuery for World {
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
-        let active = self.nodes.iter().filter(|(_, node)| node.power == PowerState::On).filter_map(|(id, node)| {
-            let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
-            Some((broker.image().end_offset, *id))
-        });
+        let active =
+            self.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).filter_map(|(id, node)| {
+                let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
+                Some((broker.image().end_offset, *id))
+            });
         Some(active.max().map(|(_, id)| id))
     }
 
-    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+    fn replica_list(&self, list: ReplicaListKind, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
         let state = newest_image(self)?.partition(partition_id(self, partition)?)?;
         Some(match list {
-            ReplicaList::Isr => state.isr.clone(),
-            ReplicaList::Replicas => state.replicas.clone(),
+            ReplicaListKind::Isr => state.isr.clone(),
+            ReplicaListKind::Replicas => state.replicas.clone(),
         })
     }
 
-    fn partition_metric(
-        &self,
-        measure: PartitionMetric,
-        partition: &PartitionArg,
-        on: Option<BrokerId>,
-    ) -> Option<i64> {
+    fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64> {
         let id = partition_id(self, partition)?;
         let state = newest_image(self)?.partition(id)?;
-        if (measure, on) == (PartitionMetric::LeaderEpoch, None) {
+        if (metric, on) == (PartitionMetric::LeaderEpoch, None) {
             return Some(i64::from(state.leader_epoch));
         }
         let node = self.nodes.get(&on.or(state.leader)?)?;
@@ -149,7 +152,7 @@ impl ClusterQuery for World {
             let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
             node.broker.as_ref()?.replicas().snapshot(&scope).into_iter().next()
         };
-        match measure {
+        match metric {
             PartitionMetric::LeaderEpoch => replica().map(|replica| i64::from(replica.leader_epoch)),
             PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
             // A replica that was never written to has no log yet.
@@ -159,9 +162,9 @@ impl ClusterQuery for World {
         }
     }
 
-    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
+    fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64> {
         let states = || newest_image(self).into_iter().flat_map(|image| image.partitions());
-        let number = match count {
+        let number = match metric {
             // A live cluster's `start` ends when the broker serves; here time is paused meanwhile, so one that starts counts.
             ClusterMetric::Alive => {
                 let is_alive = |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));
@@ -183,12 +186,12 @@ impl ClusterQuery for World {
         u64::try_from(number).ok()
     }
 
-    fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
+    fn applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
-        Some(pipelines(self).applications_of(does, topic))
+        Some(pipelines(self).applications_of(access, topic))
     }
 
-    fn group(&self, name: &str) -> Option<GroupStats> {
+    fn group_metrics(&self, name: &str) -> Option<GroupMetrics> {
         let broker = self.nodes.get(&coordinator_of(self, name)?)?.broker.as_ref()?;
         let snapshot = broker.group_snapshot(name)?;
         let end = |topic: &str, partition| {

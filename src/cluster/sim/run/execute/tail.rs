@@ -9,10 +9,10 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{ClusterQuery, PartitionMetric};
-use kafkarium_observer::view::{ReadRequest, TailBatch, TailStart};
+use kafkarium_observer::view::{TailBatch, TailStart, TopicReadRequest};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
-use kafkarium_workload::to_tail_record;
+use kafkarium_workload::to_display_record;
 use std::collections::BTreeMap;
 
 /// The most records that a poll reads, so that the console does not wait.
@@ -20,16 +20,16 @@ const SCANNED_MAX: u64 = 5_000;
 
 /// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
-pub struct SimTail {
-    request: ReadRequest,
+pub struct SimTailReader {
+    request: TopicReadRequest,
     /// The next offset of each partition that was read.
-    next: BTreeMap<i32, i64>,
+    next_offsets: BTreeMap<i32, i64>,
 }
 
-impl SimTail {
+impl SimTailReader {
     /// A tail that has read nothing. The first poll determines where it starts.
-    pub fn new(request: &ReadRequest) -> SimTail {
-        SimTail { request: request.clone(), next: BTreeMap::new() }
+    pub fn new(request: &TopicReadRequest) -> SimTailReader {
+        SimTailReader { request: request.clone(), next_offsets: BTreeMap::new() }
     }
 
     /// Returns records that were not read yet, at most `limit`.
@@ -51,7 +51,7 @@ impl SimTail {
                 batch.problem = format!("{named} has no leader that answers");
             }
             let end = world.partition_metric(PartitionMetric::HighWatermark, &named, None);
-            let ahead = end.zip(self.next.get(&number)).map_or(0, |(end, next)| end - next);
+            let ahead = end.zip(self.next_offsets.get(&number)).map_or(0, |(end, next)| end - next);
             batch.left += u64::try_from(ahead).unwrap_or(0);
         }
         batch
@@ -69,7 +69,7 @@ impl SimTail {
         let leader = world.leader(named).flatten()?;
         let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, named, None)?;
         let log = world.nodes.get(&leader)?.disk.log_of(id)?;
-        let next = self.next.entry(named.partition).or_insert_with(|| match self.request.from {
+        let next = self.next_offsets.entry(named.partition).or_insert_with(|| match self.request.from {
             TailStart::End => high_watermark,
             TailStart::Start => log.start_offset,
             TailStart::Last(records) => high_watermark - i64::from(records),
@@ -97,7 +97,7 @@ impl SimTail {
                 let partition = TopicPartition::new(&named.topic, named.partition);
                 out.read += 1;
                 let record =
-                    to_tail_record(&ConsumerRecord { partition, record, leader_epoch: batch.header.leader_epoch });
+                    to_display_record(&ConsumerRecord { partition, record, leader_epoch: batch.header.leader_epoch });
                 if self.request.query.matches(&record) {
                     out.records.push(record);
                 }

@@ -1,7 +1,7 @@
 //! Runs every command of the language in a simulated cluster, and checks reply and effect.
 
 use crate::sim::run::SimRun;
-use crate::sim::run::timeline::Timeline;
+use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::parse_line;
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use std::time::Duration;
@@ -13,7 +13,7 @@ fn run_script(seed: u64, lines: &str) {
 }
 
 fn run_script_on(brokers: i32, seed: u64, lines: &str) {
-    let mut timeline = Timeline::new(SimRun::interactive(seed, brokers));
+    let mut timeline = SimTimeline::new(SimRun::interactive(seed, brokers));
     for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
         if let Some(time) = line.strip_prefix("pass ") {
             let time: Duration = humantime::parse_duration(time).expect("a duration");
@@ -23,7 +23,7 @@ fn run_script_on(brokers: i32, seed: u64, lines: &str) {
         let (input, expected) = line.split_once("=>").unwrap_or((line, ""));
         let (input, fails) = input.trim().strip_prefix("! ").map_or((input.trim(), false), |input| (input, true));
         let reply = timeline.execute(parse_line(input).unwrap_or_else(|error| panic!("{input}: {error}")));
-        assert_eq!(reply.is_done(), !fails, "{input}: {reply:?}");
+        assert_eq!(reply.is_success(), !fails, "{input}: {reply:?}");
         let output = format!("{reply:?}");
         assert!(output.contains(expected.trim()), "{input}: {output}");
     }
@@ -85,11 +85,11 @@ fn a_quota_slows_its_client_and_no_other() {
 
 #[test]
 fn describe_does_not_wait_for_offsets_of_a_broker_without_power() {
-    let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+    let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
     let mut run = |line: &str| {
         let before_ms = timeline.now().as_millis();
         let reply = timeline.execute(parse_line(line).expect("a command"));
-        assert!(reply.is_done(), "{line}: {reply:?}");
+        assert!(reply.is_success(), "{line}: {reply:?}");
         (format!("{reply:?}"), timeline.now().as_millis() - before_ms)
     };
     run("topic create orders --assignment 2");
@@ -444,10 +444,10 @@ fn losses_beyond_kafkas_guarantees_are_reported_and_break_no_rule() {
 #[test]
 fn aligned_timers_split_the_vote() {
     let split_votes = |seed: u64, aligns: bool| {
-        let mut timeline = Timeline::new(SimRun::interactive(seed, 3));
+        let mut timeline = SimTimeline::new(SimRun::interactive(seed, 3));
         let mut execute = |line: &str| {
             let reply = timeline.execute(parse_line(line).expect("a command"));
-            assert!(reply.is_done(), "{line}: {reply:?}");
+            assert!(reply.is_success(), "{line}: {reply:?}");
             timeline.run_mut().world.observed_events.take()
         };
         execute("wait controller != none");

@@ -11,22 +11,22 @@ mod damage;
 
 use crate::sim::world::chunked_list::ChunkedList;
 use bytes::Bytes;
-use kafkarium_engine::io::{DIR_META_PREFIX, LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_engine::io::{DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
-use kafkarium_protocol::ids::{LogDir, LogId, PartitionId};
+use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-pub use damage::DamageKind;
+pub use damage::DiskDamageKind;
 
 /// One log of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DiskLog {
+pub struct SimLog {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
@@ -38,49 +38,49 @@ pub struct DiskLog {
     pub batches: ChunkedList<Batch>,
 }
 
-impl DiskLog {
-    /// The place of the batch that holds an offset, or of the first after it.
-    pub fn position(&self, offset: i64) -> usize {
+impl SimLog {
+    /// The index of the batch that holds an offset, or of the first after it.
+    pub fn batch_index(&self, offset: i64) -> usize {
         self.batches.partition_point(|batch| batch.header.last_offset() < offset)
     }
 
     /// The batch that holds an offset and all after it.
     pub fn batches_from(&self, offset: i64) -> impl DoubleEndedIterator<Item = &Batch> {
-        self.batches.iter_from(self.position(offset))
+        self.batches.iter_from(self.batch_index(offset))
     }
 }
 
 /// Logs and named values at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DiskImage {
-    logs: BTreeMap<LogId, Arc<DiskLog>>,
+pub struct SimDiskImage {
+    logs: BTreeMap<LogId, Arc<SimLog>>,
     /// The log of each partition.
     partitions: BTreeMap<PartitionId, LogId>,
     meta: BTreeMap<String, Bytes>,
 }
 
-impl DiskImage {
-    fn log_mut(&mut self, log: LogId) -> &mut DiskLog {
+impl SimDiskImage {
+    fn log_mut(&mut self, log: LogId) -> &mut SimLog {
         Arc::make_mut(self.logs.get_mut(&log).expect("an operation names a log that exists"))
     }
 
     /// Takes a log from another image, or removes it if there is none.
-    fn copy_log_from(&mut self, log: LogId, from: &DiskImage) {
+    fn copy_log_from(&mut self, log: LogId, from: &SimDiskImage) {
         match from.logs.get(&log) {
             Some(found) => self.insert_log(log, Arc::clone(found)),
             None => self.remove_log(log),
         }
     }
 
-    fn insert_log(&mut self, id: LogId, log: Arc<DiskLog>) {
-        if !self.is_future(id) {
+    fn insert_log(&mut self, id: LogId, log: Arc<SimLog>) {
+        if !self.is_future_log(id) {
             self.partitions.insert(log.partition, id);
         }
         self.logs.insert(id, log);
     }
 
     /// Whether a log is about to replace another, in another directory.
-    fn is_future(&self, id: LogId) -> bool {
+    fn is_future_log(&self, id: LogId) -> bool {
         let has_marks = self
             .meta
             .range(DIR_META_PREFIX.to_owned()..)
@@ -102,7 +102,7 @@ impl DiskImage {
             StorageOp::CreateLog { log, partition, topic } => {
                 let (partition, topic) = (*partition, topic.clone());
                 let empty =
-                    DiskLog { partition, topic, start_offset: 0, end_offset: 0, batches: ChunkedList::default() };
+                    SimLog { partition, topic, start_offset: 0, end_offset: 0, batches: ChunkedList::default() };
                 assert!(!self.logs.contains_key(log), "a log id is used once");
                 self.insert_log(*log, Arc::new(empty));
             }
@@ -119,7 +119,7 @@ impl DiskImage {
             }
             StorageOp::Truncate { log, end_offset } => {
                 let log = self.log_mut(*log);
-                let keep = log.position(*end_offset);
+                let keep = log.batch_index(*end_offset);
                 log.batches.truncate(keep);
                 log.end_offset = *end_offset;
                 log.start_offset = log.start_offset.min(*end_offset);
@@ -128,12 +128,12 @@ impl DiskImage {
                 let log = self.log_mut(*log);
                 log.start_offset = log.start_offset.max(*start_offset);
                 log.end_offset = log.end_offset.max(*start_offset);
-                let removed = log.position(*start_offset);
+                let removed = log.batch_index(*start_offset);
                 log.batches.remove_first(removed);
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 let log = self.log_mut(*log);
-                let range = log.position(*first_offset)..log.position(*end_offset);
+                let range = log.batch_index(*first_offset)..log.batch_index(*end_offset);
                 log.batches.splice(range, batches.iter().cloned());
             }
             StorageOp::Reset { log, offset } => {
@@ -161,7 +161,7 @@ impl DiskImage {
 /// How many steps can wait for the disk before the store asks the broker to hold back writes.
 const UNPERSISTED_STEPS_MAX: u64 = 20;
 
-/// Why a disk refuses, until it is healed.
+/// Why a simulated disk fails operations, until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFailure {
     /// No space left: every write is refused.
@@ -181,14 +181,14 @@ impl fmt::Display for DiskFailure {
 
 /// What a crash left behind.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct CrashOutcome {
+pub struct DiskCrashOutcome {
     /// How many writes are lost.
     pub lost: usize,
 }
 
 /// A data batch at the end of the synced image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct LastSynced {
+struct LastSyncedBatch {
     log: LogId,
     base_offset: i64,
 }
@@ -203,21 +203,21 @@ pub struct SimDisk {
     fault: Option<DiskFailure>,
     /// Damaged batches, by log and first offset.
     corrupt: BTreeSet<(LogId, i64)>,
-    live: DiskImage,
-    synced: DiskImage,
+    live: SimDiskImage,
+    synced: SimDiskImage,
     /// Writes that are not synced yet, each with its step.
     unsynced: VecDeque<(u64, StorageOp)>,
     /// Every step up to here is persisted.
     persisted: u64,
     /// The step that is being written.
-    current: u64,
+    current_step: u64,
     was_clean: bool,
     /// Partitions that were compacted.
-    rewritten: BTreeSet<PartitionId>,
+    compacted: BTreeSet<PartitionId>,
     /// The incomplete write that a crash left.
     torn: Option<StorageOp>,
     /// The last write that was synced, if it was a batch of data.
-    last_synced: Option<LastSynced>,
+    last_synced: Option<LastSyncedBatch>,
     /// The votes of the quorum before the last that were written.
     older_votes: Option<Bytes>,
     /// A planted bug.
@@ -227,7 +227,7 @@ pub struct SimDisk {
 impl SimDisk {
     /// An empty disk.
     pub fn new() -> SimDisk {
-        SimDisk { current: 1, has_torn_writes: true, dirs: 1, ..SimDisk::default() }
+        SimDisk { current_step: 1, has_torn_writes: true, dirs: 1, ..SimDisk::default() }
     }
 
     /// Divides the empty disk into log directories.
@@ -237,8 +237,8 @@ impl SimDisk {
 
     /// The step `seq` has ended: later writes belong to the next one.
     pub fn end_step(&mut self, seq: u64) {
-        assert_eq!(seq, self.current, "steps are persisted one after another");
-        self.current = seq + 1;
+        assert_eq!(seq, self.current_step, "steps are persisted one after another");
+        self.current_step = seq + 1;
     }
 
     /// Everything up to a step is in the operating system's cache: it survives a kill.
@@ -254,7 +254,7 @@ impl SimDisk {
             self.synced.apply(&op);
             self.last_synced = match op {
                 StorageOp::Append { log, batch } if log != LogId::METADATA => {
-                    Some(LastSynced { log, base_offset: batch.header.base_offset })
+                    Some(LastSyncedBatch { log, base_offset: batch.header.base_offset })
                 }
                 _ => None,
             };
@@ -262,9 +262,9 @@ impl SimDisk {
     }
 
     /// Syncs the log directories that a step wrote to.
-    fn sync_written(&mut self, seq: u64) {
+    fn sync_written_dirs(&mut self, seq: u64) {
         let of_step = self.unsynced.iter().filter(|(step, _)| *step == seq);
-        let written: BTreeSet<Option<LogDir>> = of_step.map(|(_, op)| op.dir()).collect();
+        let written: BTreeSet<Option<LogDirNumber>> = of_step.map(|(_, op)| op.dir()).collect();
         // Notes about losses are in every directory.
         if self.dirs == 1 || self.unsynced.iter().any(|(_, op)| op.dir().is_none()) {
             return self.sync(seq);
@@ -290,7 +290,7 @@ impl SimDisk {
                 self.sync(seq.saturating_sub(1));
                 self.persist(seq);
             }
-            None if is_synced => self.sync_written(seq),
+            None if is_synced => self.sync_written_dirs(seq),
             None => self.persist(seq),
         }
         Ok(())
@@ -326,35 +326,35 @@ impl SimDisk {
     }
 
     /// The process ends: persisted writes stay, and a random prefix of the others.
-    pub fn kill(&mut self, rng: &mut Prng) -> CrashOutcome {
+    pub fn kill(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
         self.crash(persisted, rng)
     }
 
     /// The machine loses power: synced writes stay, and a random prefix of the others.
-    pub fn power_loss(&mut self, rng: &mut Prng) -> CrashOutcome {
+    pub fn power_loss(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         self.crash(0, rng)
     }
 
-    fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> CrashOutcome {
+    fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> DiskCrashOutcome {
         let before = self.unsynced.len();
-        let loose = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
-        let extra = usize::try_from(rng.range(0, loose)).expect("at most a length");
+        let at_risk = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
+        let extra = usize::try_from(rng.range(0, at_risk)).expect("at most a length");
         let mut removed = match self.dirs {
             1 => self.unsynced.split_off(surviving_min + extra),
-            _ => self.split_by_dir(surviving_min, extra, rng),
+            _ => self.take_lost_writes(surviving_min, extra, rng),
         };
         let lost = before - self.unsynced.len();
         let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
         self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
         if self.has_mutant(Mutant::ReplayPastTornRecord) {
-            self.skip_torn(surviving_min);
+            self.drop_torn_batch(surviving_min);
         }
         if self.mutant.is_some() {
             // A planted bug may have removed writes.
             changed.extend(self.live.logs.keys());
         }
-        self.rebuild(&changed);
+        self.rebuild_live_image(&changed);
         if self.dirs > 1 {
             let current = current_logs(self);
             self.live.partitions = current.into_iter().map(|info| (info.partition, info.log)).collect();
@@ -363,15 +363,16 @@ impl SimDisk {
         for (step, _) in &mut self.unsynced {
             *step = 0;
         }
-        (self.current, self.persisted, self.was_clean) = (1, 0, false);
-        CrashOutcome { lost }
+        (self.current_step, self.persisted, self.was_clean) = (1, 0, false);
+        DiskCrashOutcome { lost }
     }
 
-    /// Removes the writes that a crash loses: in the first directory all after `least + extra`, in each other one all after a random one.
-    fn split_by_dir(&mut self, least: usize, extra: usize, rng: &mut Prng) -> VecDeque<(u64, StorageOp)> {
-        let loose = (self.unsynced.len() - least) as u64;
-        let random = (1..self.dirs).map(|_| least + usize::try_from(rng.range(0, loose)).expect("at most a length"));
-        let ends: Vec<usize> = std::iter::once(least + extra).chain(random.collect::<Vec<_>>()).collect();
+    /// Removes the writes that a crash loses: in the first directory all after `surviving_min + extra`, in each other one all after a random one.
+    fn take_lost_writes(&mut self, surviving_min: usize, extra: usize, rng: &mut Prng) -> VecDeque<(u64, StorageOp)> {
+        let at_risk = (self.unsynced.len() - surviving_min) as u64;
+        let random =
+            (1..self.dirs).map(|_| surviving_min + usize::try_from(rng.range(0, at_risk)).expect("at most a length"));
+        let ends: Vec<usize> = std::iter::once(surviving_min + extra).chain(random.collect::<Vec<_>>()).collect();
         let end_of = |op: &StorageOp| match op.dir() {
             Some(dir) => ends.get(dir.index()).copied(),
             // A note is there while any directory has it.
@@ -387,7 +388,7 @@ impl SimDisk {
 
     /// Rebuilds the live image: the named values, and the logs that have lost writes. The other logs stay, so that long
     /// ones are not copied.
-    fn rebuild(&mut self, changed: &BTreeSet<LogId>) {
+    fn rebuild_live_image(&mut self, changed: &BTreeSet<LogId>) {
         self.live.meta.clone_from(&self.synced.meta);
         for log in changed {
             self.live.copy_log_from(*log, &self.synced);
@@ -421,7 +422,7 @@ impl SimDisk {
         let was_synced = self.unsynced.is_empty();
         let last = match self.unsynced.back() {
             Some((_, StorageOp::Append { log, batch })) if *log != LogId::METADATA => {
-                LastSynced { log: *log, base_offset: batch.header.base_offset }
+                LastSyncedBatch { log: *log, base_offset: batch.header.base_offset }
             }
             Some(_) => return None,
             None => self.last_synced.take()?,
@@ -436,8 +437,8 @@ impl SimDisk {
     }
 
     /// Partitions that were compacted.
-    pub fn rewritten(&self) -> impl Iterator<Item = PartitionId> {
-        self.rewritten.iter().copied()
+    pub fn compacted(&self) -> impl Iterator<Item = PartitionId> {
+        self.compacted.iter().copied()
     }
 
     /// Why the disk refuses, if it does.
@@ -451,7 +452,7 @@ impl SimDisk {
     }
 
     /// Removes the first batch that was not safe, but not what follows it.
-    fn skip_torn(&mut self, from: usize) {
+    fn drop_torn_batch(&mut self, from: usize) {
         let is_batch =
             |(_, op): &(u64, StorageOp)| matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA);
         if let Some(at) = self.unsynced.iter().skip(from).position(is_batch) {
@@ -466,13 +467,13 @@ impl SimDisk {
 
     /// The last step that has ended.
     pub fn last_step(&self) -> u64 {
-        self.current - 1
+        self.current_step - 1
     }
 
     /// A clean stop: everything is synced, and the disk is marked as clean.
     pub fn close(&mut self) {
         self.sync(u64::MAX);
-        (self.current, self.persisted, self.was_clean) = (1, 0, true);
+        (self.current_step, self.persisted, self.was_clean) = (1, 0, true);
     }
 
     /// Replaces the disk with an empty one.
@@ -485,24 +486,24 @@ impl SimDisk {
     pub fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
         let Some(id) = self.live.partitions.get(&partition) else { return false };
         let log = &self.live.logs[id];
-        let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.position(offset));
+        let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.batch_index(offset));
         let Some(batch) = log.batches.get(index) else { return false };
         self.corrupt.insert((*id, batch.header.base_offset))
     }
 
-    fn check_fault(&self, log: LogId) -> Result<(), ReadError> {
+    fn check_fault(&self, log: LogId) -> Result<(), LogReadError> {
         match self.fault {
-            Some(fault @ DiskFailure::Failing) => Err(ReadError::disk_failure(log, fault.to_string())),
+            Some(fault @ DiskFailure::Failing) => Err(LogReadError::disk_failure(log, fault.to_string())),
             Some(DiskFailure::Full) | None => Ok(()),
         }
     }
 
-    fn check_batch(&self, log: LogId, batch: &Batch) -> Result<(), ReadError> {
+    fn check_batch(&self, log: LogId, batch: &Batch) -> Result<(), LogReadError> {
         let offset = batch.header.base_offset;
         if self.corrupt.contains(&(log, offset)) {
             let reason = format!("the batch at {offset} does not have its checksum");
             let damaged = Some(self.damaged_range(log, offset));
-            return Err(ReadError { log, reason, damaged });
+            return Err(LogReadError { log, reason, damaged });
         }
         Ok(())
     }
@@ -513,18 +514,18 @@ impl SimDisk {
     }
 
     /// The log of a partition, if this disk has one.
-    pub fn log_of(&self, partition: PartitionId) -> Option<&DiskLog> {
+    pub fn log_of(&self, partition: PartitionId) -> Option<&SimLog> {
         self.log(*self.live.partitions.get(&partition)?)
     }
 
-    pub fn log(&self, log: LogId) -> Option<&DiskLog> {
+    pub fn log(&self, log: LogId) -> Option<&SimLog> {
         self.live.logs.get(&log).map(Arc::as_ref)
     }
 }
 
-impl LogRead for SimDisk {
-    fn logs(&self) -> Vec<LogInfo> {
-        let info = |(log, data): (&LogId, &Arc<DiskLog>)| LogInfo {
+impl LogReader for SimDisk {
+    fn logs(&self) -> Vec<StoreLogSummary> {
+        let info = |(log, data): (&LogId, &Arc<SimLog>)| StoreLogSummary {
             log: *log,
             partition: data.partition,
             topic: data.topic.clone(),
@@ -534,9 +535,9 @@ impl LogRead for SimDisk {
         self.live.logs.iter().map(info).collect()
     }
 
-    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         self.check_fault(log)?;
-        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
+        let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
         let mut found: Vec<Batch> = Vec::new();
         let mut size = 0;
         for batch in data.batches_from(from) {
@@ -558,9 +559,9 @@ impl LogRead for SimDisk {
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
-    ) -> Result<(), ReadError> {
+    ) -> Result<(), LogReadError> {
         self.check_fault(log)?;
-        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
+        let Some(data) = self.log(log) else { return Err(LogReadError::disk_failure(log, "no such log".to_owned())) };
         for batch in data.batches_from(from) {
             // Some damaged headers cannot be read either.
             if batch.header.crc.is_multiple_of(2) {
@@ -583,7 +584,7 @@ impl LogRead for SimDisk {
     }
 
     fn has_capacity(&self) -> bool {
-        self.current - 1 <= self.persisted + UNPERSISTED_STEPS_MAX
+        self.current_step - 1 <= self.persisted + UNPERSISTED_STEPS_MAX
     }
 
     fn was_clean(&self) -> bool {
@@ -598,7 +599,7 @@ impl LogStore for SimDisk {
         }
         if let StorageOp::Rewrite { log, first_offset, end_offset, .. } = &op {
             self.corrupt.retain(|(of, offset)| of != log || !(*first_offset..*end_offset).contains(offset));
-            self.rewritten.extend(self.live.logs.get(log).map(|log| log.partition));
+            self.compacted.extend(self.live.logs.get(log).map(|log| log.partition));
         }
         if let StorageOp::Truncate { log, end_offset: cut } | StorageOp::Reset { log, offset: cut } = &op {
             let is_reset = matches!(op, StorageOp::Reset { .. });
@@ -606,7 +607,7 @@ impl LogStore for SimDisk {
         }
         self.save_older_votes(&op);
         self.live.apply(&op);
-        self.unsynced.push_back((self.current, op));
+        self.unsynced.push_back((self.current_step, op));
     }
 }
 

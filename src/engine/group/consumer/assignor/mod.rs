@@ -6,7 +6,7 @@
 //!
 //! They ignore racks.
 
-use crate::group::consumer::record::Partitions;
+use crate::group::consumer::record::PartitionSet;
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,11 @@ impl Assignor {
     }
 
     /// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
-    pub fn assign(self, members: &[MemberSpec], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, Partitions> {
+    pub fn assign(
+        self,
+        members: &[AssignorMember],
+        counts: &BTreeMap<TopicId, i32>,
+    ) -> BTreeMap<Arc<str>, PartitionSet> {
         match self {
             Assignor::Range => assign_range(members, counts),
             Assignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
@@ -46,14 +50,14 @@ impl Assignor {
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct MemberSpec {
+pub struct AssignorMember {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
     /// The existing topics that it subscribes to.
     pub topics: BTreeSet<TopicId>,
     /// Its previous target.
-    pub target: Partitions,
+    pub target: PartitionSet,
 }
 
 type TopicIdPartition = (TopicId, i32);
@@ -65,20 +69,20 @@ fn all_partitions(counts: &BTreeMap<TopicId, i32>) -> impl Iterator<Item = Topic
 
 /// The partitions of a member's previous target that it can keep, in order, without those that other members keep.
 fn retained_partitions(
-    candidate: &MemberSpec,
+    member: &AssignorMember,
     counts: &BTreeMap<TopicId, i32>,
     free: &BTreeSet<TopicIdPartition>,
 ) -> Vec<TopicIdPartition> {
     let is_valid = |(topic, number): &TopicIdPartition| {
-        candidate.topics.contains(topic) && counts.get(topic).is_some_and(|count| number < count)
+        member.topics.contains(topic) && counts.get(topic).is_some_and(|count| number < count)
     };
-    let had = candidate.target.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
+    let had = member.target.iter().flat_map(|(topic, numbers)| numbers.iter().map(|number| (*topic, *number)));
     had.filter(|partition| is_valid(partition) && free.contains(partition)).collect()
 }
 
-fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> BTreeMap<Arc<str>, Partitions> {
+fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> BTreeMap<Arc<str>, PartitionSet> {
     let gather = |ids: BTreeSet<TopicIdPartition>| {
-        let mut partitions = Partitions::new();
+        let mut partitions = PartitionSet::new();
         for (topic, number) in ids {
             partitions.entry(topic).or_default().insert(number);
         }
@@ -89,14 +93,14 @@ fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> B
 
 /// For equal subscriptions: members get equally many partitions, or one more if they had most before.
 fn assign_uniform_homogeneous(
-    members: &[MemberSpec],
+    members: &[AssignorMember],
     counts: &BTreeMap<TopicId, i32>,
-) -> BTreeMap<Arc<str>, Partitions> {
+) -> BTreeMap<Arc<str>, PartitionSet> {
     let Some(first) = members.first() else { return BTreeMap::new() };
     let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
-    let (least, odd) = (free.len() / members.len(), free.len() % members.len());
-    let mut holdings: Vec<(&MemberSpec, Vec<TopicIdPartition>)> = Vec::new();
+    let (min_quota, extra) = (free.len() / members.len(), free.len() % members.len());
+    let mut holdings: Vec<(&AssignorMember, Vec<TopicIdPartition>)> = Vec::new();
     for candidate in members {
         let has = retained_partitions(candidate, counts, &free);
         for partition in &has {
@@ -107,13 +111,13 @@ fn assign_uniform_homogeneous(
     holdings.sort_by(|(a, has_a), (b, has_b)| has_b.len().cmp(&has_a.len()).then_with(|| a.member.cmp(&b.member)));
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> = BTreeMap::new();
     for (rank, (candidate, has)) in holdings.iter_mut().enumerate() {
-        let quota = least + usize::from(rank < odd);
+        let quota = min_quota + usize::from(rank < extra);
         free.extend(has.split_off(quota.min(has.len())));
         assigned.insert(Arc::clone(&candidate.member), has.iter().copied().collect());
     }
     let mut free = free.into_iter();
     for (rank, (candidate, has)) in holdings.iter().enumerate() {
-        let missing = least + usize::from(rank < odd) - has.len();
+        let missing = min_quota + usize::from(rank < extra) - has.len();
         assigned.entry(Arc::clone(&candidate.member)).or_default().extend(free.by_ref().take(missing));
     }
     group_by_topic(assigned)
@@ -122,9 +126,9 @@ fn assign_uniform_homogeneous(
 /// For different subscriptions: each partition goes to the subscriber with the fewest, and moves while that improves
 /// the balance.
 fn assign_uniform_heterogeneous(
-    members: &[MemberSpec],
+    members: &[AssignorMember],
     counts: &BTreeMap<TopicId, i32>,
-) -> BTreeMap<Arc<str>, Partitions> {
+) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut subscribers: BTreeMap<TopicId, Vec<&Arc<str>>> = BTreeMap::new();
     for candidate in members {
         for topic in &candidate.topics {
@@ -145,7 +149,7 @@ fn assign_uniform_heterogeneous(
     }
     let least = |assigned: &BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>, topic: &TopicId| {
         let load = |member: &&&Arc<str>| (assigned[&***member].len(), Arc::clone(member));
-        subscribers[topic].iter().min_by_key(load).map(|member| Arc::clone(member)).expect("somebody subscribes")
+        subscribers[topic].iter().min_by_key(load).map(|member| Arc::clone(member)).expect("a member subscribes")
     };
     // Starts with topics that have few subscribers, because their partitions have the least choice.
     let mut waiting: Vec<TopicIdPartition> = free.into_iter().collect();
@@ -174,14 +178,14 @@ fn assign_uniform_heterogeneous(
 
 /// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or member ids. The first
 /// ones get one more. So subscribers of the same topics get the same partition numbers in each.
-fn assign_range(members: &[MemberSpec], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, Partitions> {
-    let mut sorted: Vec<&MemberSpec> = members.iter().collect();
+fn assign_range(members: &[AssignorMember], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, PartitionSet> {
+    let mut sorted: Vec<&AssignorMember> = members.iter().collect();
     // Static members come first, so that a new member id does not move partitions.
     sorted.sort_by_key(|candidate| (candidate.instance.is_none(), &candidate.instance, &candidate.member));
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> =
         members.iter().map(|candidate| (Arc::clone(&candidate.member), BTreeSet::new())).collect();
     for (topic, count) in counts {
-        let subscribers: Vec<&&MemberSpec> =
+        let subscribers: Vec<&&AssignorMember> =
             sorted.iter().filter(|candidate| candidate.topics.contains(topic)).collect();
         let Ok(size) = i32::try_from(subscribers.len()) else { continue };
         if size == 0 {

@@ -9,8 +9,8 @@ fn topic(number: u8) -> TopicId {
     TopicId(Uuid::from_u128(u128::from(number)))
 }
 
-fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> MemberSpec {
-    MemberSpec {
+fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> AssignorMember {
+    AssignorMember {
         member: Arc::from(member),
         instance: None,
         topics: topics.iter().map(|number| topic(*number)).collect(),
@@ -22,7 +22,7 @@ fn counts(all: &[(u8, i32)]) -> BTreeMap<TopicId, i32> {
     all.iter().map(|(number, count)| (topic(*number), *count)).collect()
 }
 
-fn assigned_numbers(assignment: &BTreeMap<Arc<str>, Partitions>, member: &str, of: u8) -> Vec<i32> {
+fn assigned_numbers(assignment: &BTreeMap<Arc<str>, PartitionSet>, member: &str, of: u8) -> Vec<i32> {
     assignment[member].get(&topic(of)).into_iter().flatten().copied().collect()
 }
 
@@ -75,9 +75,9 @@ fn no_members_or_no_topics_give_an_empty_assignment() {
 
 /// Each partition has one owner, which subscribes to it; with `even`, members differ by one at most.
 fn assert_valid(
-    members: &[MemberSpec],
+    members: &[AssignorMember],
     counts: &BTreeMap<TopicId, i32>,
-    found: &BTreeMap<Arc<str>, Partitions>,
+    found: &BTreeMap<Arc<str>, PartitionSet>,
     even: bool,
 ) {
     let mut owners: BTreeMap<TopicIdPartition, &str> = BTreeMap::new();
@@ -93,7 +93,7 @@ fn assert_valid(
     let is_subscribed = |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
     let expected = all_partitions(counts).filter(|(topic, _)| is_subscribed(topic)).count();
     assert_eq!(owners.len(), expected, "all of them");
-    let load = |candidate: &MemberSpec| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
+    let load = |candidate: &AssignorMember| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
     for a in members.iter().filter(|_| even) {
         for b in members.iter().filter(|b| b.topics == a.topics) {
             assert!(load(a) <= load(b) + 1);
@@ -106,11 +106,11 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
     let mut rng = Prng::new(848);
     for _ in 0..300 {
         let counts: BTreeMap<TopicId, i32> =
-            (1..=3).map(|number| (topic(number), i32::try_from(rng.below(9)).expect("small"))).collect();
-        let is_mixed = rng.below(2) == 0;
-        let mut members: Vec<MemberSpec> = (0..=rng.below(6))
+            (1..=3).map(|number| (topic(number), i32::try_from(rng.next_below(9)).expect("small"))).collect();
+        let is_mixed = rng.next_below(2) == 0;
+        let mut members: Vec<AssignorMember> = (0..=rng.next_below(6))
             .map(|number| {
-                let topics: Vec<u8> = (1..=3).filter(|_| !is_mixed || rng.below(2) == 0).collect();
+                let topics: Vec<u8> = (1..=3).filter(|_| !is_mixed || rng.next_below(2) == 0).collect();
                 candidate(&format!("m{number}"), &topics, &[(1, &[0, 1, 2]), (2, &[8])])
             })
             .collect();

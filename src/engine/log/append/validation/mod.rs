@@ -6,12 +6,12 @@
 //!
 //! `docs/compatibility.md` has each check with its error code, and the differences from Kafka.
 
-use super::{AppendError, RecordError};
+use super::{AppendError, InvalidRecordError};
 use crate::config::{TimestampType, TopicConfig};
 use crate::time::WallTime;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::records::{self, Compression, RecordSummary};
+use kafkarium_protocol::records::{self, Compression, ScannedRecord};
 use std::ops::ControlFlow;
 
 /// The maximum number of records with their own error, because a small request can have millions.
@@ -42,7 +42,7 @@ pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
 ///
 /// # Errors
 /// If the batch breaks a rule.
-pub(super) fn validate(batch: &mut Batch, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
+pub(super) fn validate_batch(batch: &mut Batch, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
     let header = batch.header;
     check_header(&header, config)?;
     let is_compressed = header.compression() != Compression::None.number();
@@ -52,7 +52,7 @@ pub(super) fn validate(batch: &mut Batch, wall: WallTime, config: &TopicConfig) 
     } else {
         let summary = validate_records(batch, wall, config)?;
         if !summary.has_sequential_offsets {
-            *batch = records::renumber(batch).map_err(decode_error)?;
+            *batch = records::renumber_offsets(batch).map_err(decode_error)?;
         }
         summary.max_timestamp
     };
@@ -74,8 +74,8 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
         return invalid_record("a transactional batch needs a producer id");
     }
     // Kafka accepts this timestamp type if the header has a timestamp and the topic uses CreateTime.
-    let keeps_times = config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
-    if header.is_log_append_time() && !keeps_times {
+    let uses_create_time = config.message_timestamp_type == TimestampType::CreateTime && header.max_timestamp != -1;
+    if header.is_log_append_time() && !uses_create_time {
         let message = "a producer may not set the timestamp type to LogAppendTime";
         return Err(AppendError::new(ErrorCode::InvalidTimestamp, message));
     }
@@ -83,15 +83,15 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
 }
 
 /// The result of a check of all records.
-struct RecordsSummary {
+struct ValidatedRecords {
     /// Their largest timestamp, in milliseconds; −1 if none has one.
     max_timestamp: i64,
     /// Whether their offsets count up from 0.
     has_sequential_offsets: bool,
 }
 
-fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<RecordsSummary, AppendError> {
-    let mut summary = RecordsSummary { max_timestamp: -1, has_sequential_offsets: true };
+fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedRecords, AppendError> {
+    let mut summary = ValidatedRecords { max_timestamp: -1, has_sequential_offsets: true };
     let (mut index, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
     records::scan_records(batch, |record| {
         summary.has_sequential_offsets &= record.offset_delta == index;
@@ -100,7 +100,7 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
             if error == ErrorCode::InvalidTimestamp {
                 code = error;
             }
-            errors.push(RecordError { batch_index: index, message });
+            errors.push(InvalidRecordError { batch_index: index, message });
         }
         index += 1;
         if errors.len() < RECORD_ERRORS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -112,7 +112,7 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
     }
 }
 
-fn check_record(record: &RecordSummary, wall: WallTime, config: &TopicConfig) -> Result<(), (ErrorCode, String)> {
+fn check_record(record: &ScannedRecord, wall: WallTime, config: &TopicConfig) -> Result<(), (ErrorCode, String)> {
     if config.cleanup_compact && !record.has_key {
         return Err((ErrorCode::InvalidRecord, "a compacted topic cannot take a record without a key".to_owned()));
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::log::testing::{NOW_MS, TestLog, batch_at_times, plain_batch};
-use crate::testing::proptest_cases;
+use crate::testing::proptest_config;
 use bytes::Bytes;
 use kafka_protocol::records::{Compression as Codec, RecordBatchDecoder};
 use kafkarium_protocol::records::{BatchBuilder, decode};
@@ -36,33 +36,34 @@ fn the_header_gets_the_largest_timestamp_of_the_records() {
             let mut builder = BatchBuilder::new().compression(codec);
             times.iter().for_each(|time| builder.push(*time, None, Some(b"v"), &[]));
             let sent = edit_header(&builder.build().expect("a batch"), |header| header.max_timestamp = 0);
-            let mut one = TestLog::new();
-            one.append(0, sent.clone()).expect("appended");
-            let stored = &one.batches()[0];
+            let mut fixture = TestLog::new();
+            fixture.append(0, sent.clone()).expect("appended");
+            let stored = &fixture.batches()[0];
             assert_eq!((stored.header.max_timestamp, stored.crc_is_valid()), (largest, true), "{codec:?} {times:?}");
             assert_eq!(stored.body().as_ptr(), sent.body().as_ptr(), "the records are shared");
         }
     }
     let late = edit_header(&batch_at_times(&[NOW_MS, NOW_MS + 50]), |header| header.max_timestamp = NOW_MS);
-    let mut one = TestLog::new();
-    one.append(0, late).expect("appended");
-    let found = one.log.offset_for_time(&one.harness.store, NOW_MS + 1, 2).expect("readable").expect("a record");
+    let mut fixture = TestLog::new();
+    fixture.append(0, late).expect("appended");
+    let found =
+        fixture.log.offset_for_time(&fixture.harness.store, NOW_MS + 1, 2).expect("readable").expect("a record");
     assert_eq!((found.offset, found.timestamp), (1, NOW_MS + 50));
 }
 
 #[test]
 fn only_the_leader_sets_log_append_time() {
-    let claims = edit_header(&batch_at_times(&[NOW_MS - 5, NOW_MS - 9]), |header| header.attributes |= 0x08);
-    let mut one = TestLog::new();
-    one.append(0, claims.clone()).expect("appended");
-    let stored = &one.batches()[0];
+    let with_append_time = edit_header(&batch_at_times(&[NOW_MS - 5, NOW_MS - 9]), |header| header.attributes |= 0x08);
+    let mut fixture = TestLog::new();
+    fixture.append(0, with_append_time.clone()).expect("appended");
+    let stored = &fixture.batches()[0];
     assert_eq!((stored.header.is_log_append_time(), stored.header.max_timestamp), (false, NOW_MS - 5));
-    let without_a_time = edit_header(&claims, |header| header.max_timestamp = -1);
-    assert_eq!(one.append(0, without_a_time).expect_err("refused").code, ErrorCode::InvalidTimestamp);
+    let without_a_time = edit_header(&with_append_time, |header| header.max_timestamp = -1);
+    assert_eq!(fixture.append(0, without_a_time).expect_err("refused").code, ErrorCode::InvalidTimestamp);
     let config = TopicConfig { message_timestamp_type: TimestampType::LogAppendTime, ..TopicConfig::default() };
     let mut stamping = TestLog::with_config(config);
-    assert_eq!(stamping.append(0, claims).expect_err("refused").code, ErrorCode::InvalidTimestamp);
-    stamping.append(0, batch_at_times(&[5])).expect("what the records say does not count");
+    assert_eq!(stamping.append(0, with_append_time).expect_err("refused").code, ErrorCode::InvalidTimestamp);
+    stamping.append(0, batch_at_times(&[5])).expect("the timestamps in the records are ignored");
 }
 
 #[test]
@@ -70,12 +71,16 @@ fn records_with_wrong_offsets_are_renumbered() {
     for codec in Compression::ALL {
         // Length, attributes, time, offset, key, value, headers.
         let body = Bytes::from_static(&[12, 0, 0, 10, 1, 1, 0, 12, 0, 0, 4, 1, 1, 0]);
-        let like =
-            BatchBuilder::new().compression(codec).value(NOW_MS, b"").value(NOW_MS, b"").build().expect("a batch");
-        let mut one = TestLog::new();
-        one.fill(0, 3);
-        one.append(0, Batch::from_parts(like.header, codec.compress(body).expect("packs"))).expect("appended");
-        let stored = &one.batches()[1];
+        let like = BatchBuilder::new()
+            .compression(codec)
+            .with_value(NOW_MS, b"")
+            .with_value(NOW_MS, b"")
+            .build()
+            .expect("a batch");
+        let mut fixture = TestLog::new();
+        fixture.append_plain(0, 3);
+        fixture.append(0, Batch::from_parts(like.header, codec.compress(body).expect("packs"))).expect("appended");
+        let stored = &fixture.batches()[1];
         let offsets: Vec<i64> = decode(stored).expect("records").iter().map(|record| record.offset).collect();
         assert_eq!((offsets, stored.crc_is_valid()), (vec![3, 4], true), "{codec:?}");
     }
@@ -85,8 +90,8 @@ fn records_with_wrong_offsets_are_renumbered() {
 fn the_number_of_record_errors_is_bounded() {
     let mut builder = BatchBuilder::new().compression(Compression::Zstd);
     (0..RECORD_ERRORS_MAX + 5).for_each(|_| builder.push(NOW_MS, None, None, &[]));
-    let mut one = TestLog::with_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
-    let error = one.append(0, builder.build().expect("a batch")).expect_err("no keys");
+    let mut fixture = TestLog::with_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
+    let error = fixture.append(0, builder.build().expect("a batch")).expect_err("no keys");
     assert_eq!((error.code, error.record_errors.len()), (ErrorCode::InvalidRecord, RECORD_ERRORS_MAX));
 }
 
@@ -98,7 +103,7 @@ fn compressed_records_are_trusted_only_if_configured_and_not_compacted() {
         assert_eq!(TestLog::new().append(0, unreadable.clone()).expect_err("refused").code, ErrorCode::InvalidRecord);
         TestLog::with_config(unvalidated_config()).append(0, unreadable.clone()).expect("believed");
         let compacted = TopicConfig { cleanup_compact: true, ..unvalidated_config() };
-        TestLog::with_config(compacted).append(0, unreadable).expect_err("keys have to be looked for");
+        TestLog::with_config(compacted).append(0, unreadable).expect_err("the keys have to be checked");
         let bounded = TopicConfig { timestamp_before_max_ms: 1_000, ..unvalidated_config() };
         let old = edit_header(&good, |header| header.max_timestamp = 5);
         assert_eq!(
@@ -107,9 +112,7 @@ fn compressed_records_are_trusted_only_if_configured_and_not_compacted() {
         );
     }
     let uncompressed = Batch::from_parts(plain_batch(1).header, Bytes::from_static(b"nothing of the kind"));
-    TestLog::with_config(unvalidated_config())
-        .append(0, uncompressed)
-        .expect_err("what costs little is always looked at");
+    TestLog::with_config(unvalidated_config()).append(0, uncompressed).expect_err("cheap checks always run");
 }
 
 /// Whether every consumer can read a stored batch.
@@ -156,9 +159,9 @@ fn damaged_batch(codec: Compression, damage: &[(prop::sample::Index, u8)]) -> By
 /// The batch in a topic's log after a client has sent this, or the error code.
 fn stored(bytes: &Bytes, config: TopicConfig) -> Result<Batch, ErrorCode> {
     let batch = Batch::parse_single(bytes).map_err(|error| error.code())?;
-    let mut one = TestLog::with_config(config);
-    one.append(0, batch).map_err(|error| error.code)?;
-    Ok(one.batches()[0].clone())
+    let mut fixture = TestLog::with_config(config);
+    fixture.append(0, batch).map_err(|error| error.code)?;
+    Ok(fixture.batches()[0].clone())
 }
 
 const CODES: [ErrorCode; 6] = [
@@ -171,7 +174,7 @@ const CODES: [ErrorCode; 6] = [
 ];
 
 proptest! {
-    #![proptest_config(proptest_cases(2_000))]
+    #![proptest_config(proptest_config(2_000))]
 
     #[test]
     fn whatever_is_damaged_under_a_right_crc_is_refused_or_readable(

@@ -5,19 +5,19 @@
 //!
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
-use crate::meter::SampleRing;
-use crate::pipelines::GroupInput;
+use crate::meter::TimeSeriesRing;
+use crate::pipelines::PipelineGroupInput;
 use crate::view::{
-    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
-    GroupsView, OTHER_KINDS, PartitionName, RebalanceEffect, STUCK_AFTER_MS, StuckGroup,
+    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
+    GroupsViewRequest, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, STUCK_AFTER_MS, StuckGroup,
 };
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{GroupPhase, GroupStats};
-use kafkarium_engine::group::classic::GroupState as Classic;
+use kafkarium_command::predicate::{GroupMetrics, GroupPhase};
+use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_engine::group::snapshot::{GroupSnapshot, MemberSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
 use kafkarium_engine::observe::EventId;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -35,7 +35,7 @@ const PARTITION_SAMPLES: usize = 30;
 /// How many of these samples the commit rate is measured over: most groups commit every five seconds.
 const COMMITS_SAMPLES: usize = 8;
 /// How many events are kept for groups that are not known yet.
-const EARLY_MAX: usize = 256;
+const EARLY_EVENTS_MAX: usize = 256;
 /// How many rebalances are kept for each group.
 const REBALANCES_MAX: usize = 16;
 
@@ -49,7 +49,7 @@ const ENTRY_BYTES: usize = 64;
 const MEMBER_BYTES: usize = 512;
 
 /// A partition, by its topic's name and its number.
-type NamedPartition = (Arc<str>, i32);
+type TopicAndPartition = (Arc<str>, i32);
 
 /// The state of one group.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -63,15 +63,15 @@ struct ObservedGroup {
     since_ms: u64,
     stable_until_ms: Option<u64>,
     lag: Option<u64>,
-    lag_history: SampleRing<u64>,
+    lag_history: TimeSeriesRing<u64>,
     /// The newest last.
     #[serde(with = "crate::once")]
     rebalances: Arc<Vec<GroupRebalance>>,
     /// The assignment when the group was last stable or empty.
     #[serde(with = "crate::once")]
-    owners: Arc<BTreeMap<NamedPartition, Arc<str>>>,
+    owners: Arc<BTreeMap<TopicAndPartition, Arc<str>>>,
     /// Lag and high watermark of each partition with a committed offset.
-    histories: BTreeMap<NamedPartition, SampleRing<(u64, i64)>>,
+    histories: BTreeMap<TopicAndPartition, TimeSeriesRing<(u64, i64)>>,
     /// Whether a member made no progress, at the last check.
     is_stuck: bool,
     /// The time of that check, in samples of its partitions.
@@ -82,9 +82,9 @@ struct ObservedGroup {
     measured_ms: Option<u64>,
 }
 
-/// The facts that explain the state of a group.
+/// A group's state and coordinator, the time of its last change, and the event of its last rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct GroupStatus {
+pub(crate) struct GroupStateInfo {
     pub(crate) state: GroupState,
     pub(crate) coordinator: BrokerId,
     pub(crate) since_ms: u64,
@@ -92,7 +92,7 @@ pub(crate) struct GroupStatus {
 }
 
 /// The data that groups need from partitions and coordinators.
-pub(crate) trait GroupContext {
+pub(crate) trait GroupDataSource {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
@@ -135,13 +135,13 @@ pub fn group_state(snapshot: &GroupSnapshot) -> GroupState {
     }
 }
 
-/// The facts about a group for predicates. `None` while it has no coordinator: the last report may be outdated, and clients get
+/// The statistics of a group for predicates. `None` while it has no coordinator: the last report may be outdated, and clients get
 /// `COORDINATOR_NOT_AVAILABLE`.
 pub fn group_stats(
     snapshot: &GroupSnapshot,
     state: GroupState,
     high_watermark: impl Fn(&str, i32) -> Option<i64>,
-) -> Option<GroupStats> {
+) -> Option<GroupMetrics> {
     let phase = match state {
         GroupState::NoCoordinator => return None,
         GroupState::Empty => GroupPhase::Empty,
@@ -164,7 +164,7 @@ pub fn group_stats(
     // The sum is only known if the lag of every partition is.
     let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
-    Some(GroupStats { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
+    Some(GroupMetrics { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
 }
 
 impl ObservedGroups {
@@ -183,14 +183,14 @@ impl ObservedGroups {
         own + (self.known.len() + self.rebalancing.len()) * ENTRY_BYTES
     }
 
-    /// Takes in a coordinator's report of its groups: of all, or of those in `requested`.
+    /// Applies a coordinator's report of its groups: of all, or of those in `requested`.
     pub(crate) fn apply_snapshots(
         &mut self,
         broker: BrokerId,
         at_ms: u64,
         snapshot: &[GroupSnapshot],
         requested: Option<&[Arc<str>]>,
-        context: &dyn GroupContext,
+        context: &dyn GroupDataSource,
     ) {
         let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
         // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
@@ -229,7 +229,7 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(crate) fn view(&self, request: &GroupsRequest, context: &dyn GroupContext) -> GroupsView {
+    pub(crate) fn view(&self, request: &GroupsViewRequest, context: &dyn GroupDataSource) -> GroupsView {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
@@ -258,17 +258,17 @@ impl ObservedGroups {
     }
 
     /// The group that has made no progress for longest.
-    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupContext) -> Option<StuckGroup> {
+    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupDataSource) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
-        stuck.filter_map(|known| known.detail(1, context).stuck(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
+        stuck.filter_map(|known| known.detail(1, context).stuck_summary(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
     }
 
-    pub(crate) fn detail(&self, name: &str, context: &dyn GroupContext) -> Option<GroupDetail> {
+    pub(crate) fn detail(&self, name: &str, context: &dyn GroupDataSource) -> Option<GroupDetail> {
         Some(self.known.get(name)?.detail(1, context))
     }
 
     /// At most `limit` groups that have committed an offset in a partition, by name.
-    pub(crate) fn readers_of(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+    pub(crate) fn partition_readers(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
         let committed =
             |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
         let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
@@ -277,7 +277,7 @@ impl ObservedGroups {
 
     /// The groups that have committed an offset for a topic or read it: their names, numbers of members and lags there. Groups with members come
     /// first.
-    pub(crate) fn groups_using(&self, topic: &str, context: &dyn GroupContext) -> Vec<(Arc<str>, usize, u64)> {
+    pub(crate) fn groups_using(&self, topic: &str, context: &dyn GroupDataSource) -> Vec<(Arc<str>, usize, u64)> {
         let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
             let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
             let committed = known.snapshot.offsets.get(topic);
@@ -301,10 +301,10 @@ impl ObservedGroups {
     }
 
     /// The data about groups that pipelines need.
-    pub(crate) fn pipeline_inputs(&self, context: &dyn GroupContext) -> Vec<GroupInput> {
+    pub(crate) fn pipeline_inputs(&self, context: &dyn GroupDataSource) -> Vec<PipelineGroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
-            let mut input = GroupInput::from_snapshot(&known.snapshot, high_watermark);
+            let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
             for (topic, waiting) in &mut input.waiting {
                 waiting.commits_per_s = known.commits_per_s(topic);
             }
@@ -325,16 +325,16 @@ impl ObservedGroups {
 
     pub(crate) fn record_rebalance_event(&mut self, group: &str, event: EventId) {
         self.rebalancing.insert(Arc::from(group), event);
-        if self.rebalancing.len() > self.known.len() + EARLY_MAX {
+        if self.rebalancing.len() > self.known.len() + EARLY_EVENTS_MAX {
             self.rebalancing.retain(|group, _| self.known.contains_key(group));
         }
     }
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn status(&self, group: &str, context: &dyn GroupContext) -> Option<GroupStatus> {
+    pub(crate) fn status(&self, group: &str, context: &dyn GroupDataSource) -> Option<GroupStateInfo> {
         let known = self.known.get(group)?;
-        Some(GroupStatus {
+        Some(GroupStateInfo {
             state: known.current_state(context),
             coordinator: known.coordinator,
             since_ms: known.since_ms,
@@ -342,19 +342,19 @@ impl ObservedGroups {
         })
     }
 
-    /// The facts about a group for predicates.
+    /// The statistics of a group for predicates.
     pub(crate) fn stats(
         &self,
         name: &str,
-        context: &dyn GroupContext,
+        context: &dyn GroupDataSource,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
-    ) -> Option<GroupStats> {
+    ) -> Option<GroupMetrics> {
         let known = self.known.get(name)?;
         group_stats(&known.snapshot, known.current_state(context), high_watermark)
     }
 
     /// The groups with this prefix, and their states.
-    pub(crate) fn starting_with<'a>(&'a self, start: &'a str) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
+    pub(crate) fn with_prefix<'a>(&'a self, start: &'a str) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
         self.known.iter().filter(move |(name, _)| name.starts_with(start)).map(|(name, known)| (name, known.state))
     }
 }
@@ -369,9 +369,9 @@ impl ObservedGroup {
             since_ms: at_ms,
             stable_until_ms: None,
             lag: None,
-            lag_history: SampleRing::new(SAMPLE_MS, SAMPLES),
+            lag_history: TimeSeriesRing::new(SAMPLE_MS, SAMPLES),
             rebalances: Arc::default(),
-            owners: Arc::new(owners_of(snapshot)),
+            owners: Arc::new(partition_owners(snapshot)),
             histories: BTreeMap::new(),
             is_stuck: false,
             checked_at: 0,
@@ -380,7 +380,13 @@ impl ObservedGroup {
     }
 
     /// Whether a report brings nothing new, so that it can be skipped.
-    fn is_unchanged(&self, snapshot: &GroupSnapshot, broker: BrokerId, at_ms: u64, context: &dyn GroupContext) -> bool {
+    fn is_unchanged(
+        &self,
+        snapshot: &GroupSnapshot,
+        broker: BrokerId,
+        at_ms: u64,
+        context: &dyn GroupDataSource,
+    ) -> bool {
         let is_same = || self.coordinator == broker && *self.snapshot == *snapshot;
         let lags = || snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
         let is_read = |(topic, (partition, committed)): (&Arc<str>, (&i32, &CommittedOffset))| {
@@ -391,14 +397,15 @@ impl ObservedGroup {
                 (Some(_), None) => false,
             }
         };
-        let is_judged = !self.is_stuck || context.offsets_reported_ms(&snapshot.group).is_none();
-        is_same() && is_judged && self.lag_history.is_unchanged(at_ms, self.lag.unwrap_or(0)) && lags().all(is_read)
+        let is_checked = !self.is_stuck || context.offsets_reported_ms(&snapshot.group).is_none();
+        is_same() && is_checked && self.lag_history.is_unchanged(at_ms, self.lag.unwrap_or(0)) && lags().all(is_read)
     }
 
     /// Its approximate size in memory.
     fn memory_bytes(&self) -> usize {
-        let entries = self.histories.len().next_multiple_of(11) * size_of::<(NamedPartition, SampleRing<(u64, i64)>)>();
-        let histories = entries + self.histories.values().map(SampleRing::memory_bytes).sum::<usize>();
+        let entries =
+            self.histories.len().next_multiple_of(11) * size_of::<(TopicAndPartition, TimeSeriesRing<(u64, i64)>)>();
+        let histories = entries + self.histories.values().map(TimeSeriesRing::memory_bytes).sum::<usize>();
         let (members, offsets) =
             (self.snapshot.members.len(), self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>());
         let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
@@ -410,14 +417,14 @@ impl ObservedGroup {
             + rebalances
     }
 
-    /// Takes in a report; `previous_ms` is the time of the previous one.
+    /// Applies a report; `previous_ms` is the time of the previous one.
     fn apply_snapshot(
         &mut self,
         snapshot: &GroupSnapshot,
         broker: BrokerId,
         previous_ms: u64,
         at_ms: u64,
-        context: &dyn GroupContext,
+        context: &dyn GroupDataSource,
     ) {
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
@@ -426,7 +433,7 @@ impl ObservedGroup {
             let is_watched = context.offsets_reported_ms(&snapshot.group).is_none()
                 || self.measured_ms.is_some_and(|ms| previous_ms <= ms + OFFSETS_STALE_MS);
             let took_ms = is_watched.then(|| at_ms.saturating_sub(previous_ms));
-            let effect = Some(RebalanceEffect { took_ms, moved: 0, members: snapshot.members.len() });
+            let effect = Some(RebalanceOutcome { took_ms, moved: 0, members: snapshot.members.len() });
             self.record_rebalance(GroupRebalance { at_ms, generation: None, cause, effect });
         }
         let state = group_state(snapshot);
@@ -467,7 +474,7 @@ impl ObservedGroup {
 
     /// The group is stable or empty: sets the effect of its last rebalance.
     fn finish_rebalance(&mut self) {
-        let owners = owners_of(&self.snapshot);
+        let owners = partition_owners(&self.snapshot);
         let (since_ms, members) = (self.since_ms, self.snapshot.members.len());
         let moved = owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
         let left = self.owners.keys().filter(|name| !owners.contains_key(*name)).count();
@@ -475,14 +482,14 @@ impl ObservedGroup {
             && let Some(last) = Arc::make_mut(&mut self.rebalances).last_mut()
         {
             let took_ms = Some(since_ms.saturating_sub(last.at_ms));
-            last.effect = Some(RebalanceEffect { took_ms, moved: moved + left, members });
+            last.effect = Some(RebalanceOutcome { took_ms, moved: moved + left, members });
         }
         if *self.owners != owners {
             self.owners = Arc::new(owners);
         }
     }
 
-    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupContext) {
+    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupDataSource) {
         let partitions = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
         let is_share = self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
         self.lag = if is_share { context.share_group_lag(&self.snapshot.group) } else { None };
@@ -491,7 +498,7 @@ impl ObservedGroup {
             let lag = lag(committed.offset, end);
             self.lag = Some(self.lag.unwrap_or(0) + lag);
             let history = self.histories.entry((Arc::clone(topic), *partition));
-            let empty = || SampleRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
+            let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
             history.or_insert_with(empty).push(at_ms, (lag, end));
         }
         self.lag_history.push(at_ms, self.lag.unwrap_or(0));
@@ -520,7 +527,7 @@ impl ObservedGroup {
     }
 
     /// How long ago an offset was the end of a partition, in milliseconds.
-    fn behind_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
+    fn time_lag_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
         if committed >= end {
             return Some(0);
         }
@@ -551,12 +558,12 @@ impl ObservedGroup {
     fn commits_per_s(&self, topic: &Arc<str>) -> Option<u64> {
         let of_topic = self.histories.range((Arc::clone(topic), 0)..).take_while(|((name, _), _)| name == topic);
         let rates = of_topic.filter_map(|(_, history)| {
-            let lately = history.newest(COMMITS_SAMPLES);
-            let (first, last) = (lately.first()?, lately.last()?);
+            let recent = history.newest(COMMITS_SAMPLES);
+            let (first, last) = (recent.first()?, recent.last()?);
             let committed = |(lag, end): &(u64, i64)| end - i64::try_from(*lag).unwrap_or(0);
-            let passed_ms = (lately.len() as u64 - 1) * PARTITION_SAMPLE_MS;
+            let passed_ms = (recent.len() as u64 - 1) * PARTITION_SAMPLE_MS;
             let records = u64::try_from(committed(last) - committed(first)).unwrap_or(0);
-            (lately.len() == COMMITS_SAMPLES).then(|| records * 1_000 / passed_ms)
+            (recent.len() == COMMITS_SAMPLES).then(|| records * 1_000 / passed_ms)
         });
         rates.reduce(|one, other| one + other)
     }
@@ -565,7 +572,7 @@ impl ObservedGroup {
         let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
         let most = |samples: &[(u64, i64)]| samples.iter().copied().max_by_key(|(lag, _)| *lag).unwrap_or((0, 0));
         let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
-        history.columns(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
+        history.downsample(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
     }
 
     fn record_rebalance(&mut self, rebalance: GroupRebalance) {
@@ -581,11 +588,11 @@ impl ObservedGroup {
         }
     }
 
-    fn current_state(&self, context: &dyn GroupContext) -> GroupState {
+    fn current_state(&self, context: &dyn GroupDataSource) -> GroupState {
         if context.coordinator(self.snapshot.partition).is_none() { GroupState::NoCoordinator } else { self.state }
     }
 
-    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupContext) -> GroupRow {
+    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupDataSource) -> GroupRow {
         let most = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
         let window_ms = SAMPLE_MS * SAMPLES as u64;
         GroupRow {
@@ -595,11 +602,11 @@ impl ObservedGroup {
             lag: self.lag,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
-            lag_history: self.lag_history.columns(window_ms, samples.max(1), most),
+            lag_history: self.lag_history.downsample(window_ms, samples.max(1), most),
         }
     }
 
-    fn detail(&self, samples: usize, context: &dyn GroupContext) -> GroupDetail {
+    fn detail(&self, samples: usize, context: &dyn GroupDataSource) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
         let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {
@@ -611,10 +618,10 @@ impl ObservedGroup {
             let offsets = self.snapshot.offsets.get(&name.topic);
             let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
             let end = context.high_watermark(&name.topic, name.partition);
-            GroupPartition {
+            GroupPartitionView {
                 owner: members.iter().position(|member| member.owns.contains(&name)),
                 follower: None,
-                behind_ms: committed.zip(end).and_then(|(committed, end)| self.behind_ms(&name, committed, end)),
+                behind_ms: committed.zip(end).and_then(|(committed, end)| self.time_lag_ms(&name, committed, end)),
                 stalled_ms: committed.map_or(0, |committed| self.stalled_ms(&name, committed)),
                 lag_history: self.partition_lag_history(&name, samples),
                 committed,
@@ -638,7 +645,7 @@ impl ObservedGroup {
                 .snapshot
                 .protocol_type
                 .clone()
-                .filter(|kind| OTHER_KINDS.contains(&&**kind) && self.snapshot.consumer.is_none()),
+                .filter(|kind| NON_CONSUMER_GROUP_TYPES.contains(&&**kind) && self.snapshot.consumer.is_none()),
             assignor: self.snapshot.protocol.clone(),
             generation: self.snapshot.generation,
             target_epoch: self.snapshot.consumer.as_ref().map(|consumer| consumer.target_epoch),
@@ -654,12 +661,12 @@ impl ObservedGroup {
 }
 
 /// The member that reads each partition.
-fn owners_of(snapshot: &GroupSnapshot) -> BTreeMap<NamedPartition, Arc<str>> {
+fn partition_owners(snapshot: &GroupSnapshot) -> BTreeMap<TopicAndPartition, Arc<str>> {
     let owned = snapshot.members.iter().flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
     owned.map(|((topic, number), member)| ((Arc::from(topic.as_str()), *number), Arc::clone(member))).collect()
 }
 
-fn to_group_member(snapshot: &MemberSnapshot) -> GroupMember {
+fn to_group_member(snapshot: &GroupMemberSnapshot) -> GroupMember {
     let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
         let mut names: Vec<_> = partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
         names.sort();

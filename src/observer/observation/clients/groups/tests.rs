@@ -1,14 +1,14 @@
 //! Tests of groups: the reports of coordinators, and the resulting views.
 
 use super::*;
-use kafkarium_engine::group::classic::Rebalance;
+use kafkarium_engine::group::classic::RebalanceInfo;
 use kafkarium_engine::group::record::CommittedOffset;
 use std::cell::Cell;
 
 /// Every partition ends at 100, and one broker coordinates all groups.
-struct FixedContext(Cell<Option<i32>>);
+struct FixedOffsetSource(Cell<Option<i32>>);
 
-impl GroupContext for FixedContext {
+impl GroupDataSource for FixedOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(100)
     }
@@ -18,9 +18,9 @@ impl GroupContext for FixedContext {
 }
 
 /// Every partition ends at this offset.
-struct GrowingContext(i64);
+struct GrowingOffsetSource(i64);
 
-impl GroupContext for GrowingContext {
+impl GroupDataSource for GrowingOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.0)
     }
@@ -30,7 +30,7 @@ impl GroupContext for GrowingContext {
 }
 
 fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
-    let member = |(id, partition): &(&str, i32)| MemberSnapshot {
+    let member = |(id, partition): &(&str, i32)| GroupMemberSnapshot {
         member: Arc::from(*id),
         instance: None,
         client_id: Arc::from("app"),
@@ -67,13 +67,13 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
     }
 }
 
-fn request() -> GroupsRequest {
-    GroupsRequest { row_count: 10, spark_samples: 8, ..GroupsRequest::default() }
+fn request() -> GroupsViewRequest {
+    GroupsViewRequest { row_count: 10, spark_samples: 8, ..GroupsViewRequest::default() }
 }
 
 #[test]
 fn lag_owners_and_states_are_put_together() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
     groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &context);
     groups.apply_snapshots(
         BrokerId(1),
@@ -93,14 +93,14 @@ fn lag_owners_and_states_are_put_together() {
 
 #[test]
 fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
-    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let (mut groups, context) = (ObservedGroups::default(), GrowingOffsetSource(90));
     let snapshot = ["a", "b", "c"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
     let names = |groups: &ObservedGroups| groups.names(9).join(" ");
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot[1..2], Some(&[Arc::from("b")]), &context);
     assert_eq!(names(&groups), "a b c");
     groups.apply_snapshots(BrokerId(1), 3_000, &[], Some(&[Arc::from("b"), Arc::from("d")]), &context);
-    assert_eq!(names(&groups), "a c", "b was asked for, and is gone");
+    assert_eq!(names(&groups), "a c", "b was requested, and is gone");
     groups.apply_snapshots(BrokerId(1), 4_000, &snapshot[..1], None, &context);
     assert_eq!(names(&groups), "a");
 }
@@ -114,12 +114,12 @@ fn a_group_without_a_coordinator_is_not_known() {
 
 #[test]
 fn a_filter_and_an_order_decide_the_window() {
-    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let (mut groups, context) = (ObservedGroups::default(), GrowingOffsetSource(90));
     let snapshot = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
-    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingContext(190));
+    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingOffsetSource(190));
     let names = |filter: &str, by_lag| {
-        let view = groups.view(&GroupsRequest { filter: filter.to_owned(), by_lag, ..request() }, &context);
+        let view = groups.view(&GroupsViewRequest { filter: filter.to_owned(), by_lag, ..request() }, &context);
         let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
         (names.join(" "), view.total, view.known)
     };
@@ -131,25 +131,25 @@ fn a_filter_and_an_order_decide_the_window() {
 
 #[test]
 fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
     groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
-    let started = Rebalance { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
+    let started = RebalanceInfo { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
     let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
     snapshot.rebalances.push(started.clone());
     groups.apply_snapshots(BrokerId(1), 2_100, &[snapshot], None, &context);
-    let going_on = groups.view(&request(), &context).detail.expect("the first one");
-    assert_eq!(going_on.rebalances[0].effect, None);
-    assert!(!going_on.reads_during_rebalance, "range takes everything back first");
+    let in_progress = groups.view(&request(), &context).detail.expect("the first one");
+    assert_eq!(in_progress.rebalances[0].effect, None);
+    assert!(!in_progress.reads_during_rebalance, "range takes everything back first");
     let mut snapshot = group("a", Classic::Stable, &[("m1", 0), ("m2", 1)]);
     snapshot.rebalances.push(started);
     groups.apply_snapshots(BrokerId(1), 2_500, &[snapshot], None, &context);
     let after = groups.view(&request(), &context).detail.expect("the first one");
-    assert_eq!(after.rebalances[0].effect, Some(RebalanceEffect { took_ms: Some(500), moved: 1, members: 2 }));
+    assert_eq!(after.rebalances[0].effect, Some(RebalanceOutcome { took_ms: Some(500), moved: 1, members: 2 }));
 }
 
 #[test]
-fn how_far_behind_in_time_is_when_the_offset_was_the_end() {
-    let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
+fn the_time_lag_counts_from_when_the_offset_was_the_end() {
+    let (mut groups, mut context) = (ObservedGroups::default(), GrowingOffsetSource(90));
     for second in 0..10 {
         groups.apply_snapshots(
             BrokerId(1),
@@ -162,14 +162,14 @@ fn how_far_behind_in_time_is_when_the_offset_was_the_end() {
     }
     let detail = groups.view(&request(), &context).detail.expect("the first one");
     let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.behind_ms)).collect();
-    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), None)], "of the other nobody can know yet");
+    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), None)], "the other is not known yet");
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
 }
 
 #[test]
 fn a_member_without_commits_is_stuck_unless_it_always_waits_so_long() {
     let standing = |commits_every: i64| {
-        let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
+        let (mut groups, mut context) = (ObservedGroups::default(), GrowingOffsetSource(90));
         let mut stood = Vec::new();
         for slot in 0..28 {
             let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
@@ -179,7 +179,7 @@ fn a_member_without_commits_is_stuck_unless_it_always_waits_so_long() {
             groups.apply_snapshots(BrokerId(1), at_ms, &[snapshot], None, &context);
             let view = groups.view(&request(), &context);
             let standing = view.detail.expect("the first one").stalled_partitions(at_ms).len();
-            assert_eq!(standing > 0, view.rows[0].is_stuck, "the list says so too");
+            assert_eq!(standing > 0, view.rows[0].is_stuck, "the list shows it too");
             assert_eq!(standing > 0, groups.longest_stuck(at_ms, &context).is_some());
             stood.push(standing);
             context.0 += 10;
@@ -194,12 +194,12 @@ fn a_member_without_commits_is_stuck_unless_it_always_waits_so_long() {
 }
 
 /// An attached cluster that is asked for the offsets of groups from time to time.
-struct PolledContext {
+struct PolledOffsetSource {
     end: i64,
     reported_ms: u64,
 }
 
-impl GroupContext for PolledContext {
+impl GroupDataSource for PolledOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.end)
     }
@@ -216,7 +216,7 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
     // Its partition grows by ten records a second. Returns the seconds in which it is reported as stuck.
     let stuck_seconds = |commits: bool, is_polled: fn(u64) -> bool| {
         let (mut groups, mut context, mut committed) =
-            (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 }, 90);
+            (ObservedGroups::default(), PolledOffsetSource { end: 90, reported_ms: 0 }, 90);
         let mut stuck_seconds = Vec::new();
         for second in 0..60 {
             if is_polled(second) {
@@ -229,7 +229,7 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
             offsets.values_mut().for_each(|one| one.offset = committed);
             groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
             let row = &groups.view(&request(), &context).rows[0];
-            assert!(!commits || row.lag == Some(0), "its lag is that of when it was told: {:?}", row.lag);
+            assert!(!commits || row.lag == Some(0), "its lag is that of its last report: {:?}", row.lag);
             stuck_seconds.extend(row.is_stuck.then_some(second));
             context.end += 10;
         }
@@ -237,12 +237,12 @@ fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
     };
     assert_eq!(stuck_seconds(true, |second| !(5..=40).contains(&second)), [0_u64; 0], "it commits all the time");
     let stuck = stuck_seconds(false, |second| second < 30);
-    assert!(stuck.len() > 10 && stuck.last() == Some(&39), "after ten seconds nobody knows any more: {stuck:?}");
+    assert!(stuck.len() > 10 && stuck.last() == Some(&39), "after ten seconds it is unknown: {stuck:?}");
 }
 
 #[test]
 fn a_gap_in_polling_does_not_count_as_a_stall() {
-    let (mut groups, mut context) = (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 });
+    let (mut groups, mut context) = (ObservedGroups::default(), PolledOffsetSource { end: 90, reported_ms: 0 });
     for second in 0..60 {
         // It commits every five seconds, as most groups do.
         let reported_s = if (10..46).contains(&second) { 9 } else { second };
@@ -260,7 +260,7 @@ fn a_gap_in_polling_does_not_count_as_a_stall() {
 
 #[test]
 fn a_group_outlives_its_coordinator_until_another_reports_it() {
-    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
     let snapshot = [group("a", Classic::Stable, &[("m1", 0)])];
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
     context.0.set(None);
@@ -273,5 +273,5 @@ fn a_group_outlives_its_coordinator_until_another_reports_it() {
     assert_eq!(detail.rebalances[0].cause, "coordinator moved 1 → 2");
     assert_eq!(detail.rebalances[0].effect.and_then(|effect| effect.took_ms), Some(1_000));
     groups.apply_snapshots(BrokerId(2), 3_000, &[], None, &context);
-    assert_eq!(groups.view(&request(), &context).total, 0, "its coordinator, in office, no longer tells of it");
+    assert_eq!(groups.view(&request(), &context).total, 0, "its current coordinator no longer reports it");
 }

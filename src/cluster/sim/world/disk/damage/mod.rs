@@ -1,25 +1,25 @@
-//! Data that a simulated disk loses although it was synced, with the notes that a real store would write about the loss (`engine/data_loss.rs`).
+//! Data that a simulated disk loses although it was synced, with the loss markers that a real store would write (`engine/data_loss.rs`).
 //!
-//! Invariants: a log ends where its first record is lost. The notes are on the disk before the next start. Nothing here is random: the position in
+//! Invariants: a log ends where its first record is lost. The markers are on the disk before the next start. Nothing here is random: the position in
 //! the argument selects the log and the batch.
 
 use super::SimDisk;
-use kafkarium_engine::data_loss::{LogLoss, StoreLosses};
-use kafkarium_engine::io::{LogInfo, LogRead, StorageOp};
+use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
+use kafkarium_engine::io::{LogReader, StorageOp, StoreLogSummary};
 use kafkarium_protocol::ids::LogId;
 use std::ops::Range;
 
 /// Votes and epochs of the quorum.
 pub(super) const QUORUM_STATE_KEY: &str = "quorum/state";
 
-/// How many batches [`DamageKind::Quorum`] removes at most from the end of the metadata log.
+/// How many batches [`DiskDamageKind::Quorum`] removes at most from the end of the metadata log.
 const QUORUM_BATCHES_MAX: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DamageKind {
+pub enum DiskDamageKind {
     /// A record of one log, and all that follow it there.
     Record,
-    /// A stretch of writes to several logs, the metadata log and the votes: older votes count again.
+    /// A range of writes to several logs, the metadata log and the votes: older votes count again.
     Stretch,
     /// The end of the metadata log, and the last votes: what a voter has just promised.
     Quorum,
@@ -31,34 +31,34 @@ pub enum DamageKind {
 
 impl SimDisk {
     /// Damages the disk of a broker that is down; a batch also while it runs. False if there is nothing to damage.
-    pub fn inject_damage(&mut self, damage: DamageKind, position: u32, is_down: bool) -> bool {
+    pub fn inject_damage(&mut self, damage: DiskDamageKind, position: u32, is_down: bool) -> bool {
         let position = usize::try_from(position).expect("32 bits fit");
-        let with_batches = |log: &LogInfo| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
+        let with_batches = |log: &StoreLogSummary| self.log(log.log).is_some_and(|log| !log.batches.is_empty());
         let all: Vec<LogId> = self.logs().iter().filter(|log| with_batches(log)).map(|log| log.log).collect();
         let data: Vec<LogId> = all.iter().copied().filter(|log| *log != LogId::METADATA).collect();
-        let mut losses = StoreLosses::default();
+        let mut losses = StoreDataLoss::default();
         match damage {
-            DamageKind::Batch => {
+            DiskDamageKind::Batch => {
                 let logs = if is_down { all } else { data };
                 let Some(id) = logs.get(position % logs.len().max(1)).copied() else { return false };
                 let batches = &self.log(id).expect("just seen").batches;
                 let offset = batches[position / 7 % batches.len()].header.base_offset;
                 return self.corrupt.insert((id, offset));
             }
-            DamageKind::Record => {
+            DiskDamageKind::Record => {
                 let Some(id) = data.get(position % data.len().max(1)).copied() else { return false };
-                self.sync_survivors();
+                self.sync_surviving_writes();
                 self.truncate_log(id, position / 7, &mut losses);
             }
-            DamageKind::Stretch => {
-                self.sync_survivors();
+            DiskDamageKind::Stretch => {
+                self.sync_surviving_writes();
                 for (n, id) in all.into_iter().enumerate() {
-                    // It is unknown which logs had writes there, so all are in doubt.
+                    // It is unknown which logs had writes there, so all are marked as possibly incomplete.
                     if (position >> (n % 16)) & 1 == 0 || id == LogId::METADATA {
                         self.truncate_log(id, position / 7 + n, &mut losses);
                     } else {
                         let log = self.log(id).expect("just seen");
-                        let loss = LogLoss {
+                        let loss = LostLogRange {
                             from: log.end_offset,
                             until: None,
                             is_certain: false,
@@ -69,9 +69,9 @@ impl SimDisk {
                 }
                 self.revert_votes(damage, &mut losses);
             }
-            DamageKind::Quorum => {
+            DiskDamageKind::Quorum => {
                 let Some(length) = self.log(LogId::METADATA).map(|log| log.batches.len()) else { return false };
-                self.sync_survivors();
+                self.sync_surviving_writes();
                 if length > 0 {
                     self.truncate_log(
                         LogId::METADATA,
@@ -81,7 +81,7 @@ impl SimDisk {
                 }
                 self.revert_votes(damage, &mut losses);
             }
-            DamageKind::Everything => {
+            DiskDamageKind::Everything => {
                 self.wipe();
                 losses.everything = Some(damage_reason(damage));
             }
@@ -92,7 +92,7 @@ impl SimDisk {
     }
 
     /// Syncs what has survived the crash, so that another crash does not change the damage.
-    fn sync_survivors(&mut self) {
+    fn sync_surviving_writes(&mut self) {
         while let Some((_, op)) = self.unsynced.pop_front() {
             self.synced.apply(&op);
         }
@@ -105,7 +105,7 @@ impl SimDisk {
     }
 
     /// The votes before the last ones count again, or none.
-    fn revert_votes(&mut self, damage: DamageKind, losses: &mut StoreLosses) {
+    fn revert_votes(&mut self, damage: DiskDamageKind, losses: &mut StoreDataLoss) {
         let votes = match self.older_votes.take() {
             Some(value) => StorageOp::PutMeta { key: QUORUM_STATE_KEY.to_owned(), value },
             None => StorageOp::DeleteMeta { key: QUORUM_STATE_KEY.to_owned() },
@@ -115,12 +115,13 @@ impl SimDisk {
     }
 
     /// Truncates a log before a batch.
-    fn truncate_log(&mut self, id: LogId, position: usize, losses: &mut StoreLosses) {
+    fn truncate_log(&mut self, id: LogId, position: usize, losses: &mut StoreDataLoss) {
         let log = self.log(id).expect("a log that exists");
         let (partition, end) = (log.partition, log.end_offset);
         let from = log.batches[position % log.batches.len()].header.base_offset.max(log.start_offset);
         self.apply_synced(&StorageOp::Truncate { log: id, end_offset: from });
-        let loss = LogLoss { from, until: Some(end), is_certain: true, reason: damage_reason(DamageKind::Record) };
+        let loss =
+            LostLogRange { from, until: Some(end), is_certain: true, reason: damage_reason(DiskDamageKind::Record) };
         losses.partitions.insert(partition, loss);
     }
 
@@ -134,7 +135,7 @@ impl SimDisk {
     /// The offsets that a damaged batch makes unreadable.
     pub(super) fn damaged_range(&self, log: LogId, offset: i64) -> Range<i64> {
         let data = self.log(log).expect("the log that is read");
-        let index = data.position(offset);
+        let index = data.batch_index(offset);
         let before = index.checked_sub(1).and_then(|index| data.batches.get(index));
         let start = before.map_or(data.start_offset, |batch| batch.header.next_offset());
         let end = data.batches.get(index + 1).map_or(data.end_offset, |batch| batch.header.base_offset);
@@ -142,11 +143,13 @@ impl SimDisk {
     }
 }
 
-fn damage_reason(damage: DamageKind) -> String {
+fn damage_reason(damage: DiskDamageKind) -> String {
     match damage {
-        DamageKind::Record | DamageKind::Batch | DamageKind::Quorum => "a record that does not have its checksum",
-        DamageKind::Stretch => "a stretch of the journal that cannot be read",
-        DamageKind::Everything => "no table that can be read",
+        DiskDamageKind::Record | DiskDamageKind::Batch | DiskDamageKind::Quorum => {
+            "a record that does not have its checksum"
+        }
+        DiskDamageKind::Stretch => "a stretch of the journal that cannot be read",
+        DiskDamageKind::Everything => "no table that can be read",
     }
     .to_owned()
 }

@@ -7,7 +7,7 @@
 //!
 //! Not here: the output format.
 
-use super::address::Address;
+use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
     ActivityTracker, BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, connect, prefetch_token, resolve,
@@ -25,9 +25,9 @@ use serde::Serialize;
 use std::io;
 use tokio::time::Instant;
 
-/// The result of one step.
+/// The result of one step of `clusters test`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ProbeResult {
+pub struct ConnectionCheck {
     pub step: &'static str,
     /// The broker of this step; `None`: the cluster.
     pub broker: Option<String>,
@@ -55,7 +55,7 @@ const RELEASES: [(i16, &str); 14] = [
     (30, "4.3"),
 ];
 /// The first level of the newest release that is known here.
-const NEWEST: (i16, &str) = (31, "4.4 or newer");
+const NEWEST_RELEASE: (i16, &str) = (31, "4.4 or newer");
 
 /// The operations that a cluster may allow (`AclOperation`), by their bits.
 const OPERATIONS: [(u32, &str); 8] = [
@@ -73,34 +73,37 @@ const OPERATIONS: [(u32, &str); 8] = [
 ///
 /// # Errors
 /// If no step is possible: the system has no sockets left.
-pub fn run(access: &ConnectionConfig) -> io::Result<Vec<ProbeResult>> {
+pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheck>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut findings = Vec::new();
+    let mut checks = Vec::new();
     let mut is_reached = false;
-    for address in &access.addresses {
-        let (found, cause) = runtime.block_on(probe_broker(address, access));
+    for address in &config.addresses {
+        let (found, cause) = runtime.block_on(check_broker(address, config));
         is_reached |= cause.is_none();
-        findings.extend(found);
+        checks.extend(found);
         if cause == Some(ConnectErrorKind::AuthFailed) {
-            return Ok(findings);
+            return Ok(checks);
         }
     }
     runtime.shutdown_background();
     if is_reached {
-        probe_cluster(access, &mut findings)?;
+        check_cluster(config, &mut checks)?;
     }
-    Ok(findings)
+    Ok(checks)
 }
 
 /// The steps to one broker, and the error if they did not succeed.
-async fn probe_broker(address: &Address, access: &ConnectionConfig) -> (Vec<ProbeResult>, Option<ConnectErrorKind>) {
-    let mut findings = Vec::new();
-    let ended = run_steps(address, access, &mut findings).await.err().map(|error| error.clarify_for(access));
+async fn check_broker(
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
+) -> (Vec<ConnectionCheck>, Option<ConnectErrorKind>) {
+    let mut checks = Vec::new();
+    let ended = run_steps(address, config, &mut checks).await.err().map(|error| error.clarify_cert_error(config));
     let cause = ended.as_ref().map(|error| error.kind);
     if let Some(ConnectError { step, reason, .. }) = ended {
-        findings.push(finding(step_name(step), address, false, reason));
+        checks.push(broker_check(step_name(step), address, false, reason));
     }
-    (findings, cause)
+    (checks, cause)
 }
 
 fn step_name(step: ConnectStep) -> &'static str {
@@ -113,43 +116,43 @@ fn step_name(step: ConnectStep) -> &'static str {
     }
 }
 
-fn finding(step: &'static str, address: &Address, ok: bool, text: String) -> ProbeResult {
-    ProbeResult { step, broker: Some(address.to_string()), ok, text }
+fn broker_check(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheck {
+    ConnectionCheck { step, broker: Some(address.to_string()), ok, text }
 }
 
 async fn run_steps(
-    address: &Address,
-    access: &ConnectionConfig,
-    findings: &mut Vec<ProbeResult>,
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
+    checks: &mut Vec<ConnectionCheck>,
 ) -> Result<(), ConnectError> {
-    let mut done = |step, text| findings.push(finding(step_name(step), address, true, text));
+    let mut done = |step, text| checks.push(broker_check(step_name(step), address, true, text));
     let found = resolve(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectStep::Resolve, format!("{} is {listed}", address.host));
     // The login reports an error, after the steps that work.
-    let _ = prefetch_token(access).await;
-    let began = Instant::now();
+    let _ = prefetch_token(config).await;
+    let started_at = Instant::now();
     let stream = connect(&found).await?;
-    done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, began.elapsed().as_millis()));
-    let mut line = BrokerStream::establish(stream, address, access, ActivityTracker::detached()).await?;
+    done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()));
+    let mut line = BrokerStream::establish(stream, address, config, ActivityTracker::detached()).await?;
     done(
         ConnectStep::Tls,
         match &line.encryption {
-            Some(encryption) if access.is_insecure() => {
+            Some(encryption) if config.is_insecure() => {
                 format!("{encryption}; the certificate was not checked")
             }
             Some(encryption) => format!("{encryption}; its certificate is good"),
             None => "off: everything is sent in plain text".to_owned(),
         },
     );
-    let versions = line.fetch_versions(&access.client_id).await?;
-    let session = line.login(access, &versions).await?;
+    let versions = line.fetch_versions(&config.client_id).await?;
+    let session = line.login(config, &versions).await?;
     let ends = session
         .and_then(|session| session.lifetime_ms)
         .map(|ms| format!("; it is good for {} s, and renewed before", ms / 1_000));
     done(
         ConnectStep::Login,
-        match &access.account {
+        match &config.account {
             Some(account) => format!("{}{}", account.display_name(), ends.unwrap_or_default()),
             None => "not asked for".to_owned(),
         },
@@ -158,15 +161,15 @@ async fn run_steps(
 }
 
 /// What the cluster reports: its version, our rights, its brokers.
-fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> io::Result<()> {
-    let mut transport = TcpTransport::open(access.clone())?;
+fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheck>) -> io::Result<()> {
+    let mut transport = TcpTransport::open(config.clone())?;
     let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
         let text = outcome.unwrap_or_else(|reason| reason);
-        findings.push(ProbeResult { step, broker: None, ok, text });
+        checks.push(ConnectionCheck { step, broker: None, ok, text });
         ok
     };
-    let outcome = transport.send(RequestTarget::Any, MetadataCache::request(None, false));
+    let outcome = transport.send(RequestTarget::Any, MetadataCache::build_request(None, false));
     let (brokers, topics) = match outcome {
         Ok(Response::Metadata(metadata)) => {
             (MetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
@@ -174,22 +177,22 @@ fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> 
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {
             // A listener that requires a login closes a connection without one.
-            record(if access.account.is_none() { "login" } else { "rights" }, Err(reason.message));
+            record(if config.account.is_none() { "login" } else { "rights" }, Err(reason.message));
             return Ok(());
         }
     };
-    record("version", probe_version(&mut transport));
+    record("version", check_version(&mut transport));
     let hidden = topics.iter().filter(|topic| topic.error_code != 0).count();
     let visible = topics.len() - hidden;
-    record("rights", probe_rights(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")));
+    record("rights", check_permissions(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let found = runtime.block_on(async {
         let mut tries = tokio::task::JoinSet::new();
         for (broker, host, port) in brokers {
-            let (access, address) = (access.clone(), Address { host, port });
+            let (config, address) = (config.clone(), BrokerAddress { host, port });
             tries.spawn(async move {
-                let (found, _) = probe_broker(&address, &access).await;
-                let failed = found.into_iter().find(|finding| !finding.ok);
+                let (found, _) = check_broker(&address, &config).await;
+                let failed = found.into_iter().find(|check| !check.ok);
                 (broker, address, failed)
             });
         }
@@ -199,7 +202,7 @@ fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> 
     let failed: Vec<String> = found
         .iter()
         .filter_map(|(broker, address, failed)| {
-            let ProbeResult { step, text, .. } = failed.as_ref()?;
+            let ConnectionCheck { step, text, .. } = failed.as_ref()?;
             Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
         })
         .collect();
@@ -213,7 +216,7 @@ fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> 
     Ok(())
 }
 
-fn probe_version(transport: &mut TcpTransport) -> Result<String, String> {
+fn check_version(transport: &mut TcpTransport) -> Result<String, String> {
     // Brokers reject a request without a client name (KIP-511).
     let request = ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("kafkarium"))
@@ -242,11 +245,11 @@ fn probe_version(transport: &mut TcpTransport) -> Result<String, String> {
 }
 
 fn release_name(level: i16) -> &'static str {
-    let mut known = RELEASES.iter().chain([&NEWEST]).rev();
-    known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, release_name)| release_name)
+    let mut known = RELEASES.iter().chain([&NEWEST_RELEASE]).rev();
+    known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, name)| name)
 }
 
-fn probe_rights(transport: &mut TcpTransport) -> Result<String, String> {
+fn check_permissions(transport: &mut TcpTransport) -> Result<String, String> {
     let request =
         DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
     let response = match transport.send(RequestTarget::Any, Request::DescribeCluster(request)) {
@@ -273,7 +276,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_is_of_a_release() {
+    fn a_metadata_version_maps_to_its_release() {
         for (level, known) in
             [(0, "before 3.0"), (7, "3.3"), (14, "3.6"), (21, "3.9"), (27, "4.1"), (40, "4.4 or newer")]
         {
@@ -286,8 +289,8 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
         let address = listener.local_addr().expect("an address").to_string();
         drop(listener);
-        let findings = run(&ConnectionConfig::plaintext(&address, "test").expect("an address")).expect("it tries");
-        let record: Vec<(&str, bool)> = findings.iter().map(|finding| (finding.step, finding.ok)).collect();
-        assert_eq!(record, [("name", true), ("port", false)], "{findings:?}");
+        let checks = run(&ConnectionConfig::plaintext(&address, "test").expect("an address")).expect("it tries");
+        let record: Vec<(&str, bool)> = checks.iter().map(|check| (check.step, check.ok)).collect();
+        assert_eq!(record, [("name", true), ("port", false)], "{checks:?}");
     }
 }

@@ -1,16 +1,16 @@
 //! What the connections of one broker share: its mailbox, its limits, and its ports.
 //!
-//! Not here: reading and writing (`conn.rs`).
+//! Not here: reading and writing (`connection.rs`).
 
-use crate::live::client_link::ClientLink;
-use crate::live::conn::Connection;
-use crate::live::flow_control::{MemoryBudget, ReadGate};
-use crate::live::host::BrokerHost;
-use crate::live::mailbox::Mailbox;
-use crate::live::quotas::ConnectionThrottle;
+use crate::live::client_link::ClientLinkFaults;
+use crate::live::connection::ClientConnection;
+use crate::live::flow_control::{ReadPauseGate, RequestMemoryPool};
+use crate::live::host::LiveHostState;
+use crate::live::mailbox::BrokerMailbox;
+use crate::live::quotas::ConnectionRateLimiter;
 use crate::live::request_metrics::RequestMetrics;
 use kafkarium_engine::config::ClusterConfig;
-use kafkarium_observer::client_counters::ConnectionReport;
+use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_protocol::frame::FrameSplitter;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::HashMap;
@@ -30,17 +30,17 @@ pub fn login_splitter(config: &ClusterConfig) -> FrameSplitter {
     FrameSplitter::new(limit.unwrap_or(LOGIN_FRAME_BYTES))
 }
 
-/// What all connections of a broker share.
-pub struct Service {
-    pub host: Arc<BrokerHost>,
+/// The ports and connections of one broker, with its mailbox and its limits.
+pub struct SocketServer {
+    pub host: Arc<LiveHostState>,
     /// The broker's mailbox.
-    pub mailbox: Arc<Mailbox>,
+    pub mailbox: Arc<BrokerMailbox>,
     /// Its connections' budget.
-    pub budget: MemoryBudget,
+    pub budget: RequestMemoryPool,
     /// Whether it reads requests.
-    pub gate: ReadGate,
+    pub read_gate: ReadPauseGate,
     /// The link between it and its clients.
-    pub link: Arc<ClientLink>,
+    pub link: Arc<ClientLinkFaults>,
     /// The longest frame it takes.
     pub splitter: FrameSplitter,
     /// The same before a client has logged in (`sasl.server.max.receive.size`).
@@ -48,91 +48,91 @@ pub struct Service {
     /// An idle connection is closed after this time (`connections.max.idle.ms`); `None`: never.
     pub idle_max: Option<Duration>,
     /// How many connections each address may open.
-    pub addresses: ConnectionThrottle,
+    pub connection_limiter: ConnectionRateLimiter,
     /// Counts of its clients' requests.
-    pub requests: Arc<RequestMetrics>,
-    /// What its clients did, for [`Service::take_accounts`].
-    accounts: Mutex<Vec<ConnectionReport>>,
-    connections: Mutex<HashMap<ConnectionId, Arc<Connection>>>,
+    pub request_metrics: Arc<RequestMetrics>,
+    /// The activity of its clients since it was last taken.
+    client_reports: Mutex<Vec<ConnectionTrafficReport>>,
+    connections: Mutex<HashMap<ConnectionId, Arc<ClientConnection>>>,
     /// The tasks that accept on its ports; the other end of each channel is dropped with the socket.
-    accepting: Mutex<Vec<(AbortHandle, Receiver<()>)>>,
+    acceptors: Mutex<Vec<(AbortHandle, Receiver<()>)>>,
 }
 
-impl Service {
+impl SocketServer {
     /// What a broker's connections share until it ends.
     pub fn new(
-        host: Arc<BrokerHost>,
-        mailbox: Arc<Mailbox>,
-        link: Arc<ClientLink>,
+        host: Arc<LiveHostState>,
+        mailbox: Arc<BrokerMailbox>,
+        link: Arc<ClientLinkFaults>,
         budget_bytes: usize,
         login_splitter: FrameSplitter,
         idle_max: Option<Duration>,
-    ) -> Service {
-        Service {
+    ) -> SocketServer {
+        SocketServer {
             host,
             mailbox,
             link,
-            budget: MemoryBudget::new(budget_bytes),
-            gate: ReadGate::default(),
+            budget: RequestMemoryPool::new(budget_bytes),
+            read_gate: ReadPauseGate::default(),
             splitter: FrameSplitter::default(),
             login_splitter,
             idle_max,
-            addresses: ConnectionThrottle::default(),
-            requests: Arc::default(),
-            accounts: Mutex::default(),
+            connection_limiter: ConnectionRateLimiter::default(),
+            request_metrics: Arc::default(),
+            client_reports: Mutex::default(),
             connections: Mutex::default(),
-            accepting: Mutex::default(),
+            acceptors: Mutex::default(),
         }
     }
 
     /// The connections, to look at or change.
-    pub fn connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<Connection>>> {
+    pub fn connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds what its clients did.
-    pub fn add_accounts(&self, mut accounts: Vec<ConnectionReport>) {
-        self.accounts.lock().unwrap_or_else(PoisonError::into_inner).append(&mut accounts);
+    pub fn add_client_reports(&self, mut client_reports: Vec<ConnectionTrafficReport>) {
+        self.client_reports.lock().unwrap_or_else(PoisonError::into_inner).append(&mut client_reports);
     }
 
     /// What its clients did since the last call.
-    pub fn take_accounts(&self) -> Vec<ConnectionReport> {
-        std::mem::take(&mut *self.accounts.lock().unwrap_or_else(PoisonError::into_inner))
+    pub fn take_client_reports(&self) -> Vec<ConnectionTrafficReport> {
+        std::mem::take(&mut *self.client_reports.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reads the faults of the link to the clients again.
-    pub fn look_at_link(&self) {
+    pub fn reload_link_faults(&self) {
         self.link.reload_faults();
-        self.poke();
+        self.wake_writers();
     }
 
     /// Lets delayed responses check the clock again.
-    pub fn poke(&self) {
+    pub fn wake_writers(&self) {
         for connection in self.connections().values() {
             connection.wake_writer();
         }
     }
 
     /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
-    pub fn accept_with(&self, task: AbortHandle, closed: Receiver<()>) {
-        self.accepting().push((task, closed));
+    pub fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
+        self.acceptors().push((task, closed));
     }
 
-    fn accepting(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
-        self.accepting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn acceptors(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
+        self.acceptors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
     pub fn await_closed(&self) {
-        for (_, closed) in std::mem::take(&mut *self.accepting()) {
+        for (_, closed) in std::mem::take(&mut *self.acceptors()) {
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
             let _ = closed.recv_timeout(CLOSE_TIME);
         }
     }
 
     /// Closes the ports and every connection: with resets, as the end of a process does it, or in the usual way.
-    pub fn shut(&self, with_resets: bool) {
-        for (task, _) in self.accepting().iter() {
+    pub fn shut_down(&self, with_resets: bool) {
+        for (task, _) in self.acceptors().iter() {
             task.abort();
         }
         let connections: Vec<_> = self.connections().values().cloned().collect();
@@ -142,7 +142,7 @@ impl Service {
     }
 
     /// Stops reading and writing, like a machine without power. Its clients do not notice.
-    pub fn fall_silent(&self) {
-        self.gate.set_closed(true);
+    pub fn stop_io(&self) {
+        self.read_gate.set_closed(true);
     }
 }

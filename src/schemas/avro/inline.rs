@@ -5,14 +5,14 @@ use super::{AvroSchema, full_name, namespace_of, primitive_type};
 use std::collections::BTreeMap;
 
 /// Types that other schemas declare, by their full names, each with the enclosing namespace.
-struct Declarations<'a>(BTreeMap<String, (&'a Json, String)>);
+struct NamedTypeIndex<'a>(BTreeMap<String, (&'a Json, String)>);
 
 impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
     pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
-        let mut declared = Declarations(BTreeMap::new());
+        let mut declared = NamedTypeIndex(BTreeMap::new());
         others.iter().for_each(|other| declared.collect(other, ""));
-        AvroSchema::canonical(&declared.inline(schema, ""), normalize)
+        AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
     }
 }
 
@@ -23,11 +23,11 @@ fn declared_name(json: &Json, enclosing: &str) -> Option<String> {
 }
 
 /// The fields of a type that contain types.
-fn contains_types(name: &str) -> bool {
+fn is_type_attribute(name: &str) -> bool {
     matches!(name, "type" | "fields" | "items" | "values")
 }
 
-impl<'a> Declarations<'a> {
+impl<'a> NamedTypeIndex<'a> {
     fn collect(&mut self, json: &'a Json, enclosing: &str) {
         let name = declared_name(json, enclosing);
         if let Some(name) = &name {
@@ -35,7 +35,7 @@ impl<'a> Declarations<'a> {
         }
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
         json.items().iter().for_each(|inner| self.collect(inner, &namespace));
-        let places = json.fields().iter().filter(|(name, _)| contains_types(name));
+        let places = json.fields().iter().filter(|(name, _)| is_type_attribute(name));
         places.for_each(|(_, inner)| self.collect(inner, &namespace));
     }
 
@@ -93,7 +93,7 @@ impl<'a> Declarations<'a> {
                 ("fields", Json::List(each)) => Json::List(
                     each.iter().map(|one| Json::Object(self.inline_attributes(one.fields(), namespace))).collect(),
                 ),
-                (name, value) if contains_types(name) => self.inline(value, namespace),
+                (name, value) if is_type_attribute(name) => self.inline(value, namespace),
                 (_, value) => value.clone(),
             };
             (name.clone(), value)

@@ -26,7 +26,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         if y >= bottom {
             return;
         }
-        let at = pen.text(x, y, 3, &format!(" {key} "), theme.chip(ColorRole::Focus));
+        let at = pen.text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
         pen.text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
         pen.text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
@@ -41,7 +41,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
             styled(":", theme.bold(ColorRole::Focus)),
             styled(" finds every command.", theme.fg(ColorRole::Dim)),
         ];
-        pen.centred(body, y, &help);
+        pen.text_centered(body, y, &help);
     }
 }
 
@@ -76,7 +76,7 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
         let at = pen.styled_text(x + 2, y, each, &name);
         if index + 1 < shown.len() {
             let until = x + each + 1;
-            pen.repeat(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
+            pen.repeat_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
         }
         if view.host.world.is_none() {
             pen.text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
-    pub(crate) fn after_coordinators(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.finish_step(cx, rpc, env);
     }
 

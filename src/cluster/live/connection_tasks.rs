@@ -4,12 +4,12 @@
 //! connection, and is reported with the peer and the reason. An idle connection has no buffer and no thread, and uses no CPU
 //! time until its idle timeout.
 
-use crate::live::conn::{Connection, ResponseSlot, ResponseState};
+use crate::live::connection::{ClientConnection, ResponseSlot, ResponseState};
 use crate::live::history::HostEvent;
 use crate::live::login::{self};
 use crate::live::mailbox::MailboxItem;
-use crate::live::service::Service;
-use bytes::{Buf, Bytes, BytesMut};
+use crate::live::socket_server::SocketServer;
+use bytes::{Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::frame::{FrameSplitter, LENGTH_SIZE};
@@ -34,17 +34,18 @@ const CLOSE_DELAY: Duration = Duration::from_millis(100);
 const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves a connection until it ends.
-pub async fn serve_connection(service: Arc<Service>, connection: Arc<Connection>) {
+pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
     service.connections().insert(connection.id, Arc::clone(&connection));
     let writing = write_loop(&connection);
     let reading = read_loop(&service, &connection);
-    let is_delayed = || service.gate.is_closed() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
+    let is_delayed =
+        || service.read_gate.is_closed() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
     let outcome = tokio::select! {
         outcome = reading => outcome,
-        outcome = writing => outcome.map_err(CloseReason::from),
+        outcome = writing => outcome.map_err(ConnectionError::from),
         () = wait_idle_timeout(&service, &connection) => Ok(()),
-        step = login::timed_out(login::TIMEOUT, || connection.pending_step(), is_delayed) => {
-            Err(CloseReason::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
+        step = login::wait_login_timeout(login::TIMEOUT, || connection.pending_handshake(), is_delayed) => {
+            Err(ConnectionError::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
         }
         () = connection.closed.notified() => Ok(()),
     };
@@ -59,7 +60,7 @@ pub async fn serve_connection(service: Arc<Service>, connection: Arc<Connection>
     service.connections().remove(&connection.id);
     let encode_error = connection.lock().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
-        Err(CloseReason::InvalidInput(reason)) => Some(reason),
+        Err(ConnectionError::InvalidInput(reason)) => Some(reason),
         _ => encode_error,
     };
     if let Some(reason) = reason {
@@ -77,14 +78,14 @@ pub async fn serve_connection(service: Arc<Service>, connection: Arc<Connection>
 }
 
 /// Ends when a connection has been idle for too long. It is not idle while its client waits for a response, and time does not count while the broker is paused.
-async fn wait_idle_timeout(service: &Service, connection: &Connection) {
+async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection) {
     let Some(idle_max) = service.idle_max else { return std::future::pending().await };
     loop {
         let active = connection.opened_at + Duration::from_millis(connection.active_ms.load(Ordering::Relaxed));
         let over = active + idle_max;
         if std::time::Instant::now() < over {
             tokio::time::sleep_until(over.into()).await;
-        } else if service.gate.is_closed() || !connection.lock().slots.is_empty() {
+        } else if service.read_gate.is_closed() || !connection.lock().slots.is_empty() {
             connection.record_activity();
         } else {
             return;
@@ -93,32 +94,32 @@ async fn wait_idle_timeout(service: &Service, connection: &Connection) {
 }
 
 /// Why a connection ends before its client wants it to.
-enum CloseReason {
+enum ConnectionError {
     /// A usual error of the network, which is not reported.
     Io,
     /// The input is invalid.
     InvalidInput(String),
 }
 
-impl From<io::Error> for CloseReason {
-    fn from(error: io::Error) -> CloseReason {
+impl From<io::Error> for ConnectionError {
+    fn from(error: io::Error) -> ConnectionError {
         // An error of TLS.
         if error.kind() == io::ErrorKind::InvalidData {
-            CloseReason::InvalidInput(error.to_string())
+            ConnectionError::InvalidInput(error.to_string())
         } else {
-            CloseReason::Io
+            ConnectionError::Io
         }
     }
 }
 
-async fn write_loop(connection: &Connection) -> io::Result<()> {
+async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
     let link = &connection.link;
     loop {
         connection.write_needed.notified().await;
         if connection.is_closed() {
             return Ok(());
         }
-        while link.may_write() {
+        while link.is_writable() {
             let (is_done, next) = {
                 let mut state = connection.lock();
                 state.release_delayed(link.now());
@@ -142,16 +143,16 @@ async fn write_loop(connection: &Connection) -> io::Result<()> {
     }
 }
 
-async fn read_loop(service: &Service, connection: &Arc<Connection>) -> Result<(), CloseReason> {
+async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -> Result<(), ConnectionError> {
     let mut buffer = BytesMut::new();
     let mut items = Vec::new();
-    let mut claimed = None;
+    let mut announced = None;
     let mut is_new = true;
     loop {
         while let Some(frame) = connection
-            .splitter(service)
+            .frame_splitter(service)
             .next_frame(&mut buffer)
-            .map_err(|error| CloseReason::InvalidInput(error.to_string()))?
+            .map_err(|error| ConnectionError::InvalidInput(error.to_string()))?
         {
             if connection.mute.is_muted() {
                 service.mailbox.push_all(&mut items, &service.host.clock);
@@ -159,19 +160,19 @@ async fn read_loop(service: &Service, connection: &Arc<Connection>) -> Result<()
             }
             let is_of = |api: ApiKey| frame.starts_with(&api.key().to_be_bytes());
             let is_fetch = is_of(ApiKey::Fetch);
-            let bytes = match claimed.take() {
+            let bytes = match announced.take() {
                 Some(bytes) => Some(bytes),
                 // Records that wait for replication do not delay heartbeats and other small requests.
                 None if frame.len() <= COPY_BYTES && !is_of(ApiKey::Produce) => None,
                 None => {
-                    // Processing the requests that were read makes room.
+                    // Processing the requests that were read frees capacity.
                     if !service.budget.has_capacity(frame.len()) {
                         service.mailbox.push_all(&mut items, &service.host.clock);
                     }
                     service.budget.acquire(frame.len()).await
                 }
             };
-            await_responses(service, connection, &mut items, || connection.is_full(is_fetch)).await?;
+            await_responses(service, connection, &mut items, || connection.needs_backpressure(is_fetch)).await?;
             handle_frame(service, connection, frame, bytes, &mut items)?;
             // During a login, the response decides the format and the size limit of the next frame.
             let is_undecided = || connection.login.is_pending() && !connection.lock().slots.is_empty();
@@ -179,20 +180,20 @@ async fn read_loop(service: &Service, connection: &Arc<Connection>) -> Result<()
         }
         service.mailbox.push_all(&mut items, &service.host.clock);
         let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
-        if claimed.is_none() && length > LARGE_FRAME_BYTES {
-            claimed = service.budget.reserve(length).await;
+        if announced.is_none() && length > LARGE_FRAME_BYTES {
+            announced = service.budget.reserve(length).await;
         }
-        let capacity = connection.splitter(service).read_capacity(&buffer, claimed.is_some());
-        let capacity = capacity.map_err(|error| CloseReason::InvalidInput(error.to_string()))?;
+        let capacity = connection.frame_splitter(service).next_read_size(&buffer, announced.is_some());
+        let capacity = capacity.map_err(|error| ConnectionError::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
         }
         loop {
-            service.gate.wait_open().await;
+            service.read_gate.wait_open().await;
             connection.link.wait_readable().await;
-            wait_readable(connection, claimed.is_some()).await?;
-            service.gate.wait_open().await;
+            wait_readable(connection, announced.is_some()).await?;
+            service.read_gate.wait_open().await;
             connection.link.wait_readable().await;
             buffer.reserve(capacity);
             match connection.read_some(&mut buffer) {
@@ -213,29 +214,29 @@ async fn read_loop(service: &Service, connection: &Arc<Connection>) -> Result<()
 
 /// Passes the requests that were read to the broker, and waits for responses while `has_to_wait`.
 async fn await_responses(
-    service: &Service,
-    connection: &Connection,
+    service: &SocketServer,
+    connection: &ClientConnection,
     items: &mut Vec<MailboxItem>,
     has_to_wait: impl Fn() -> bool,
-) -> Result<(), CloseReason> {
+) -> Result<(), ConnectionError> {
     while has_to_wait() {
         service.mailbox.push_all(items, &service.host.clock);
         connection.response_sent.notified().await;
         if connection.is_closed() {
-            return Err(CloseReason::Io);
+            return Err(ConnectionError::Io);
         }
     }
     Ok(())
 }
 
-/// Waits until the client has sent something, with a limit if it owes data.
-async fn wait_readable(connection: &Connection, is_owed: bool) -> Result<(), CloseReason> {
-    if !is_owed {
+/// Waits until the client has sent something, with a timeout if a frame is incomplete.
+async fn wait_readable(connection: &ClientConnection, expects_data: bool) -> Result<(), ConnectionError> {
+    if !expects_data {
         return Ok(connection.stream.readable().await?);
     }
     match tokio::time::timeout(LARGE_FRAME_TIMEOUT, connection.stream.readable()).await {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(CloseReason::InvalidInput(format!(
+        Err(_) => Err(ConnectionError::InvalidInput(format!(
             "nothing came of a long request for {} s",
             LARGE_FRAME_TIMEOUT.as_secs()
         ))),
@@ -243,12 +244,12 @@ async fn wait_readable(connection: &Connection, is_owed: bool) -> Result<(), Clo
 }
 
 fn handle_frame(
-    service: &Service,
-    connection: &Arc<Connection>,
+    service: &SocketServer,
+    connection: &Arc<ClientConnection>,
     frame: Bytes,
     bytes: Option<OwnedSemaphorePermit>,
     items: &mut Vec<MailboxItem>,
-) -> Result<(), CloseReason> {
+) -> Result<(), ConnectionError> {
     let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
     let arrival = connection.delayed_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
@@ -256,7 +257,7 @@ fn handle_frame(
     match connection.login.decode(frame) {
         Ok((header, request)) => {
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
-            service.requests.record_request(header.api);
+            service.request_metrics.record_request(header.api);
             let is_fetch = header.api == ApiKey::Fetch;
             let (stored_header, reply) = (Some(header.clone()), ResponseState::Pending);
             let slot =
@@ -274,7 +275,7 @@ fn handle_frame(
         }
         Err(error) => {
             let response =
-                unsupported_version_response(&error).ok_or_else(|| CloseReason::InvalidInput(error.to_string()))?;
+                unsupported_version_response(&error).ok_or_else(|| ConnectionError::InvalidInput(error.to_string()))?;
             let mut state = connection.lock();
             let reply = ResponseState::Ready(Some(response));
             state.slots.push_back(ResponseSlot {
@@ -286,13 +287,13 @@ fn handle_frame(
                 reply,
                 _bytes: bytes,
             });
-            connection.send_ready(state);
+            connection.send_ready_responses(state);
         }
     }
     Ok(())
 }
 
-impl Connection {
+impl ClientConnection {
     /// The announcement to the broker before its first request; `None`: there is none.
     fn opened_event(&self) -> Option<MailboxItem> {
         let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
@@ -301,7 +302,7 @@ impl Connection {
     }
 
     /// The splitter with the size limit for its next frame.
-    fn splitter(&self, service: &Service) -> FrameSplitter {
+    fn frame_splitter(&self, service: &SocketServer) -> FrameSplitter {
         if self.login.is_pending() { service.login_splitter } else { service.splitter }
     }
 }
@@ -309,9 +310,9 @@ impl Connection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::ClientLink;
+    use crate::live::client_link::ClientLinkFaults;
     use crate::live::flow_control::PERMIT_BYTES;
-    use crate::live::host::BrokerHost;
+    use crate::live::host::LiveHostState;
     use kafka_protocol::messages::ElectLeadersResponse;
     use kafkarium_engine::io::RequestToken;
     use kafkarium_protocol::codec::{RequestHeader, Response};
@@ -320,13 +321,13 @@ mod tests {
     use std::net::TcpListener;
     use tokio::net::TcpStream;
 
-    fn healthy_link() -> Arc<ClientLink> {
-        Arc::new(ClientLink::new(Arc::new(BrokerHost::for_tests()), BrokerId(1)))
+    fn healthy_link() -> Arc<ClientLinkFaults> {
+        Arc::new(ClientLinkFaults::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
     }
 
-    fn test_service(idle_max: Option<Duration>) -> Service {
-        let host = Arc::new(BrokerHost::for_tests());
-        Service::new(host, Arc::default(), healthy_link(), PERMIT_BYTES, FrameSplitter::default(), idle_max)
+    fn test_service(idle_max: Option<Duration>) -> SocketServer {
+        let host = Arc::new(LiveHostState::for_tests());
+        SocketServer::new(host, Arc::default(), healthy_link(), PERMIT_BYTES, FrameSplitter::default(), idle_max)
     }
 
     fn pending_slot(token: RequestToken, is_fetch: bool, header: Option<RequestHeader>) -> ResponseSlot {
@@ -341,23 +342,23 @@ mod tests {
         }
     }
 
-    async fn connected() -> (Connection, std::net::TcpStream) {
+    async fn connected() -> (ClientConnection, std::net::TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").expect("bound");
         let ours = TcpStream::connect(listener.local_addr().expect("an address")).await.expect("connected");
         let (client, peer) = listener.accept().expect("accepted");
-        (Connection::new(ConnectionId(1), peer, ours, healthy_link(), Arc::default(), None), client)
+        (ClientConnection::new(ConnectionId(1), peer, ours, healthy_link(), Arc::default(), None), client)
     }
 
-    /// Their answers would wait in memory, each as large as the client likes.
+    /// Their responses would wait in memory, each as large as the client likes.
     #[tokio::test]
     async fn only_a_fetch_waits_for_the_response_to_the_previous_fetch() {
         let (connection, _client) = connected().await;
         let token = RequestToken(1);
         let slot = pending_slot(token, true, None);
         connection.lock().slots.push_back(slot);
-        assert!(connection.is_full(true) && !connection.is_full(false));
+        assert!(connection.needs_backpressure(true) && !connection.needs_backpressure(false));
         connection.respond(token, None);
-        assert!(!connection.is_full(true));
+        assert!(!connection.needs_backpressure(true));
     }
 
     #[tokio::test]

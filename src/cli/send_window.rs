@@ -6,47 +6,47 @@
 
 use std::time::Duration;
 
-/// What is on its way at first.
+/// The initial limit of in-flight bytes.
 const INITIAL_BYTES: usize = 512 << 10;
-/// ... at least,
+/// The smallest limit.
 const MIN_BYTES: usize = 128 << 10;
-/// ... and at most: more would only fill memory.
+/// The largest limit: more would only fill memory.
 const MAX_BYTES: usize = 64 << 20;
-/// Acknowledgements that come within this time allow more.
+/// An acknowledgement within this time raises the limit.
 const FAST_ACK: Duration = Duration::from_secs(1);
-/// Those that take longer than this ask for less.
+/// An acknowledgement that takes longer lowers the limit.
 const SLOW_ACK: Duration = Duration::from_secs(3);
 
 /// An adaptive limit for the bytes of records in flight.
 #[derive(Debug)]
-pub struct SendWindow {
+pub struct InFlightWindow {
     size: usize,
     in_flight: usize,
 }
 
-impl Default for SendWindow {
-    fn default() -> SendWindow {
-        SendWindow { size: INITIAL_BYTES, in_flight: 0 }
+impl Default for InFlightWindow {
+    fn default() -> InFlightWindow {
+        InFlightWindow { size: INITIAL_BYTES, in_flight: 0 }
     }
 }
 
-impl SendWindow {
+impl InFlightWindow {
     /// Whether another record may be taken, however large.
     pub fn has_capacity(&self) -> bool {
         self.in_flight < self.size
     }
 
-    /// A record of so many bytes is on its way.
+    /// Counts the bytes of a sent record.
     pub fn on_sent(&mut self, bytes: usize) {
         self.in_flight += bytes;
     }
 
-    /// A record has ended, after so long.
-    pub fn on_completed(&mut self, bytes: usize, after: Duration) {
+    /// Counts a completed record, and adapts the limit to its latency.
+    pub fn on_completed(&mut self, bytes: usize, latency: Duration) {
         self.in_flight -= bytes;
-        if after <= FAST_ACK {
+        if latency <= FAST_ACK {
             self.size = (self.size + bytes).min(MAX_BYTES);
-        } else if after > SLOW_ACK {
+        } else if latency > SLOW_ACK {
             self.size = self.size.saturating_sub(bytes).max(MIN_BYTES);
         }
     }
@@ -57,15 +57,15 @@ mod tests {
     use super::*;
 
     /// Fills the window again and again with records of 1 KiB over a line of so many bytes a second.
-    fn settled_size(bytes_a_second: usize) -> usize {
-        let mut window = SendWindow::default();
+    fn settled_size(bytes_per_s: usize) -> usize {
+        let mut window = InFlightWindow::default();
         for _ in 0..20 {
             let mut sent = 0;
             while window.has_capacity() {
                 window.on_sent(1 << 10);
                 sent += 1;
             }
-            let after = Duration::from_secs_f64((sent << 10) as f64 / bytes_a_second as f64);
+            let after = Duration::from_secs_f64((sent << 10) as f64 / bytes_per_s as f64);
             (0..sent).for_each(|_| window.on_completed(1 << 10, after));
         }
         window.size
@@ -73,9 +73,9 @@ mod tests {
 
     #[test]
     fn the_window_settles_at_a_few_seconds_of_bandwidth() {
-        for bytes_a_second in [100_000, 200_000, 600_000, 5_000_000] {
-            let seconds = settled_size(bytes_a_second) as f64 / bytes_a_second as f64;
-            assert!((0.5..=4.0).contains(&seconds), "{seconds} s at {bytes_a_second}");
+        for bytes_per_s in [100_000, 200_000, 600_000, 5_000_000] {
+            let seconds = settled_size(bytes_per_s) as f64 / bytes_per_s as f64;
+            assert!((0.5..=4.0).contains(&seconds), "{seconds} s at {bytes_per_s}");
         }
         assert_eq!(settled_size(500_000_000), MAX_BYTES);
     }

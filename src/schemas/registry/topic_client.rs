@@ -3,7 +3,7 @@
 //! Invariant: it ends when its value is dropped, whatever the state of the cluster is.
 
 use super::super::Json;
-use super::{RegistryKey, RegistryRecord, SCHEMAS_TOPIC, SharedState};
+use super::{RegistryShared, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord};
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
@@ -13,7 +13,7 @@ use kafkarium_client::RequestTarget;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_net::{ClientDriver, wall_ms};
+use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::VecDeque;
@@ -34,22 +34,22 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const DELIVERY_TIMEOUT_MS: u64 = 12_000;
 
 /// Records to be written together.
-pub(super) struct WriteRequest {
-    pub(super) entries: Vec<RegistryRecord>,
+pub(super) struct RegistryWrite {
+    pub(super) entries: Vec<SchemasTopicRecord>,
     /// Gets the offset of the last one, or why they may not be written.
     pub(super) done: channel::Sender<Result<i64, String>>,
 }
 
 /// The thread that writes to `_schemas` and reads it back.
-pub(super) struct StoreThread {
+pub(super) struct SchemasTopicThread {
     /// Dropped to end the thread.
-    requests: Option<mpsc::UnboundedSender<WriteRequest>>,
+    requests: Option<mpsc::UnboundedSender<RegistryWrite>>,
     is_stopped: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl StoreThread {
-    pub(super) fn start(servers: &str, replicas: i16, shared: Arc<SharedState>) -> io::Result<StoreThread> {
+impl SchemasTopicThread {
+    pub(super) fn start(servers: &str, replicas: i16, shared: Arc<RegistryShared>) -> io::Result<SchemasTopicThread> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (requests, receiver) = mpsc::unbounded_channel();
         let is_stopped = Arc::new(AtomicBool::new(false));
@@ -57,22 +57,22 @@ impl StoreThread {
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
                 match create_topic(&servers, replicas) {
-                    Ok(()) => return runtime.block_on(run(&servers, &shared, receiver)),
+                    Ok(()) => return runtime.block_on(run_topic_client(&servers, &shared, receiver)),
                     Err(reason) => shared.lock().error = Some(reason),
                 }
                 std::thread::park_timeout(RETRY_BACKOFF);
             }
         })?;
-        Ok(StoreThread { requests: Some(requests), is_stopped, thread: Some(thread) })
+        Ok(SchemasTopicThread { requests: Some(requests), is_stopped, thread: Some(thread) })
     }
 
-    pub(super) fn submit(&self, request: WriteRequest) {
+    pub(super) fn submit(&self, request: RegistryWrite) {
         // If the thread has ended, `done` is dropped.
         let _ = self.requests.as_ref().expect("there until it is dropped").send(request);
     }
 }
 
-impl Drop for StoreThread {
+impl Drop for SchemasTopicThread {
     fn drop(&mut self) {
         self.is_stopped.store(true, Ordering::Release);
         drop(self.requests.take());
@@ -85,7 +85,7 @@ impl Drop for StoreThread {
 
 /// Creates the topic if it does not exist.
 fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
-    let mut remote = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let compacts = CreatableTopicConfig::default()
         .with_name(StrBytes::from_static_str("cleanup.policy"))
         .with_value(Some(StrBytes::from_static_str("compact")));
@@ -95,7 +95,7 @@ fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
         .with_replication_factor(replicas)
         .with_configs(vec![compacts]);
     let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
-    let Response::CreateTopics(response) = remote.send(RequestTarget::Any, Request::CreateTopics(request))? else {
+    let Response::CreateTopics(response) = transport.send(RequestTarget::Any, Request::CreateTopics(request))? else {
         return Err("the answer to CreateTopics is of another kind".to_owned());
     };
     match response.topics.first().map(|topic| ErrorCode::from_code(topic.error_code)) {
@@ -105,17 +105,17 @@ fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
 }
 
 pub(super) fn cluster_id(servers: &str) -> Result<String, String> {
-    let mut remote = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
-    match remote.send(RequestTarget::Any, Request::Metadata(nothing))? {
+    match transport.send(RequestTarget::Any, Request::Metadata(nothing))? {
         Response::Metadata(response) => Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default()),
         _ => Err("the answer to Metadata is of another kind".to_owned()),
     }
 }
 
 /// A write request whose records are in flight.
-struct PendingWrite {
-    request: WriteRequest,
+struct PendingRegistryWrite {
+    request: RegistryWrite,
     /// The records that are not acknowledged yet.
     unacked: Vec<u64>,
     last_offset: i64,
@@ -123,16 +123,20 @@ struct PendingWrite {
 }
 
 /// Reads and writes until all senders of write requests are dropped.
-async fn run(servers: &str, shared: &SharedState, mut requests: mpsc::UnboundedReceiver<WriteRequest>) {
-    let reading = ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
-    let mut reader = ClientDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], reading), servers, CLIENT_ID);
-    let writing = ProducerOptions {
+async fn run_topic_client(
+    servers: &str,
+    shared: &RegistryShared,
+    mut requests: mpsc::UnboundedReceiver<RegistryWrite>,
+) {
+    let consumer_options = ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
+    let mut reader = TcpDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options), servers, CLIENT_ID);
+    let producer_options = ProducerOptions {
         delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
         creates_topics: false,
         ..ProducerOptions::default()
     };
-    let mut writer = ClientDriver::new(Producer::new(writing), servers, CLIENT_ID);
-    let mut in_flight: VecDeque<PendingWrite> = VecDeque::new();
+    let mut writer = TcpDriver::new(Producer::new(producer_options), servers, CLIENT_ID);
+    let mut in_flight: VecDeque<PendingRegistryWrite> = VecDeque::new();
     loop {
         tokio::select! {
             request = requests.recv() => match request {
@@ -149,9 +153,9 @@ async fn run(servers: &str, shared: &SharedState, mut requests: mpsc::UnboundedR
     }
 }
 
-fn start_write(request: WriteRequest, writer: &mut ClientDriver<Producer>) -> PendingWrite {
+fn start_write(request: RegistryWrite, writer: &mut TcpDriver<Producer>) -> PendingRegistryWrite {
     let now_ms = writer.now_ms();
-    let record = |entry: &RegistryRecord| ProducerRecord {
+    let record = |entry: &SchemasTopicRecord| ProducerRecord {
         topic: SCHEMAS_TOPIC.to_owned(),
         partition: Some(0),
         key: Some(Bytes::from(entry.key.serialize())),
@@ -160,11 +164,11 @@ fn start_write(request: WriteRequest, writer: &mut ClientDriver<Producer>) -> Pe
         timestamp_ms: wall_ms(),
     };
     let unacked = request.entries.iter().map(|entry| writer.client.send(now_ms, record(entry))).collect();
-    PendingWrite { request, unacked, last_offset: -1, failure: None }
+    PendingRegistryWrite { request, unacked, last_offset: -1, failure: None }
 }
 
 /// Notes the result of a record.
-fn on_delivery(in_flight: &mut VecDeque<PendingWrite>, record: u64, outcome: Result<i64, String>) {
+fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outcome: Result<i64, String>) {
     let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else { return };
     let writing = &mut in_flight[index];
     writing.unacked.retain(|left| *left != record);
@@ -173,7 +177,7 @@ fn on_delivery(in_flight: &mut VecDeque<PendingWrite>, record: u64, outcome: Res
         Err(reason) => writing.failure = Some(reason),
     }
     if writing.unacked.is_empty()
-        && let Some(PendingWrite { request, last_offset, failure, .. }) = in_flight.remove(index)
+        && let Some(PendingRegistryWrite { request, last_offset, failure, .. }) = in_flight.remove(index)
     {
         // The caller may have stopped waiting.
         let _ = request.done.send(failure.map_or(Ok(last_offset), Err));
@@ -181,7 +185,7 @@ fn on_delivery(in_flight: &mut VecDeque<PendingWrite>, record: u64, outcome: Res
 }
 
 /// Applies new records.
-fn apply_records(reader: &mut ClientDriver<Consumer>, shared: &SharedState) {
+fn apply_records(reader: &mut TcpDriver<Consumer>, shared: &RegistryShared) {
     let records = reader.client.take_records();
     let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
     let error = error.or_else(|| reader.last_failure().map(str::to_owned));
@@ -189,7 +193,7 @@ fn apply_records(reader: &mut ClientDriver<Consumer>, shared: &SharedState) {
     for record in records {
         let record = record.record;
         replayed.next_offset = record.offset + 1;
-        let Some(key) = record.key.as_deref().and_then(RegistryKey::parse) else { continue };
+        let Some(key) = record.key.as_deref().and_then(SchemasTopicKey::parse) else { continue };
         let value = record.value.as_deref().map(|value| std::str::from_utf8(value).map(Json::parse));
         match value {
             None => replayed.state.apply(key, None),

@@ -10,7 +10,7 @@ use kafkarium_command::{BrokerSelector, Command, ReassignOptions};
 
 /// What the verbs have in common.
 #[derive(Debug, Args)]
-struct CommonArgs {
+struct ReassignCommonArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// The format of the result
@@ -23,7 +23,7 @@ struct CommonArgs {
 #[derive(Debug, Args)]
 pub struct DrainArgs {
     #[command(flatten)]
-    place: CommonArgs,
+    place: ReassignCommonArgs,
     /// Which brokers.
     #[command(flatten)]
     who: BrokerSelector,
@@ -39,7 +39,7 @@ pub struct DrainArgs {
 #[derive(Debug, Args)]
 pub struct SpreadArgs {
     #[command(flatten)]
-    place: CommonArgs,
+    place: ReassignCommonArgs,
     /// Which topics; none means all
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,

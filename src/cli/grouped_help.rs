@@ -80,7 +80,7 @@ fn grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Com
         // Writing into a string cannot fail.
         let _ = writeln!(list, "{header}{}:{header:#}", section.title);
         for name in names {
-            let about = summary(&command, name);
+            let about = command_summary(&command, name);
             let text = textwrap::fill(&about, wrap_options(WIDTH - indent.len()));
             let text = text.replace('\n', &format!("\n{indent}"));
             let _ = writeln!(list, "  {literal}{name}{literal:#}{}  {text}", " ".repeat(width - name.len()));
@@ -94,7 +94,7 @@ fn grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Com
 }
 
 /// What a command does, with its other names.
-fn summary(command: &Command, name: &str) -> String {
+fn command_summary(command: &Command, name: &str) -> String {
     let Some(found) = command.find_subcommand(name) else { return "Print the help of a command".to_owned() };
     let about = found.get_about().map(ToString::to_string).unwrap_or_default();
     let aliases = found.get_visible_aliases().collect::<Vec<_>>().join(", ");
@@ -111,9 +111,9 @@ mod tests {
         let grammar = grammar();
         let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
         commands.push("help");
-        let mut grouped_help: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
+        let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();
         commands.sort_unstable();
-        grouped_help.sort_unstable();
-        assert_eq!(commands, grouped_help);
+        grouped.sort_unstable();
+        assert_eq!(commands, grouped);
     }
 }

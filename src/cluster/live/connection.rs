@@ -1,7 +1,7 @@
 //! The connection of one client: its requests in flight, and their responses in the order of the requests.
 //!
 //! The broker's own thread writes small responses if the socket accepts them; otherwise a task does
-//! (`conn_tasks.rs`).
+//! (`connection_tasks.rs`).
 //!
 //! Invariants: a connection has at most [`MAX_REQUESTS`] unanswered requests, and reads no more while the client does
 //! not take responses.
@@ -9,9 +9,9 @@
 //! Not here: the meaning of requests.
 
 use crate::live::advertised;
-use crate::live::client_link::ClientLink;
-use crate::live::extra_listener::ListenerEndpoint;
-use crate::live::login::{self, LoginState};
+use crate::live::client_link::ClientLinkFaults;
+use crate::live::extra_listener::BrokerListener;
+use crate::live::login::{self, SaslLoginState};
 use crate::live::quotas::ChannelMute;
 use crate::live::request_metrics::RequestMetrics;
 use crate::live::tls::TlsSession;
@@ -58,7 +58,7 @@ pub(super) struct ResponseSlot {
 }
 
 #[derive(Default)]
-pub(super) struct ConnectionState {
+pub(super) struct ResponseQueue {
     pub(super) slots: VecDeque<ResponseSlot>,
     /// Pieces to be written; the first may be partly written.
     out: VecDeque<Bytes>,
@@ -71,7 +71,7 @@ pub(super) struct ConnectionState {
     pub(super) encode_error: Option<EncodeError>,
 }
 
-impl ConnectionState {
+impl ResponseQueue {
     fn enqueue(&mut self, frame: EncodedFrame) {
         self.out_bytes += frame.size();
         self.out.extend(frame.chunks);
@@ -88,19 +88,19 @@ impl ConnectionState {
 }
 
 /// A client's connection.
-pub struct Connection {
+pub struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
     pub(super) stream: TcpStream,
-    pub(super) link: Arc<ClientLink>,
+    pub(super) link: Arc<ClientLinkFaults>,
     /// The listener that the client uses, if that is not the plain one.
-    pub(super) endpoint: Option<ListenerEndpoint>,
+    pub(super) endpoint: Option<BrokerListener>,
     /// TLS, if the listener speaks it.
     pub(super) tls: Option<Box<TlsSession>>,
-    pub login: LoginState,
+    pub login: SaslLoginState,
     pub(super) requests: Arc<RequestMetrics>,
     pub(super) mute: ChannelMute,
-    state: Mutex<ConnectionState>,
+    state: Mutex<ResponseQueue>,
     pub(super) opened_at: std::time::Instant,
     /// When something was read or written last, in milliseconds since then.
     pub(super) active_ms: AtomicU64,
@@ -114,23 +114,23 @@ pub struct Connection {
     pub(super) closed: Notify,
 }
 
-impl Connection {
+impl ClientConnection {
     /// A connection that was accepted.
     pub fn new(
         id: ConnectionId,
         peer: SocketAddr,
         stream: TcpStream,
-        link: Arc<ClientLink>,
+        link: Arc<ClientLinkFaults>,
         requests: Arc<RequestMetrics>,
-        endpoint: Option<ListenerEndpoint>,
-    ) -> Connection {
-        Connection {
+        endpoint: Option<BrokerListener>,
+    ) -> ClientConnection {
+        ClientConnection {
             id,
             peer,
             stream,
             link,
-            tls: endpoint.as_ref().and_then(ListenerEndpoint::tls_session).map(Box::new),
-            login: LoginState::new(endpoint.as_ref().is_some_and(ListenerEndpoint::has_login)),
+            tls: endpoint.as_ref().and_then(BrokerListener::tls_session).map(Box::new),
+            login: SaslLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
             endpoint,
             requests,
             mute: ChannelMute::default(),
@@ -145,7 +145,7 @@ impl Connection {
         }
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, ConnectionState> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, ResponseQueue> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -160,16 +160,16 @@ impl Connection {
     }
 
     /// The step that the client has to complete before it is served; `None`: there is none left.
-    pub(super) fn pending_step(&self) -> Option<&'static str> {
+    pub(super) fn pending_handshake(&self) -> Option<&'static str> {
         if self.tls.as_ref().is_some_and(|tls| tls.is_handshaking()) {
             return Some("TLS handshake");
         }
         self.login.is_pending().then_some("login")
     }
 
-    /// Its two ends, the client's first. `listens` is where its broker does.
-    pub fn socket_addrs(&self, listens: SocketAddr) -> (SocketAddr, SocketAddr) {
-        (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listens)))
+    /// Its two ends, the client's first. `listen_addr` is where its broker does.
+    pub fn socket_addrs(&self, listen_addr: SocketAddr) -> (SocketAddr, SocketAddr) {
+        (canonical_address(self.peer), canonical_address(self.stream.local_addr().unwrap_or(listen_addr)))
     }
 
     /// The requests that wait for their answers.
@@ -210,12 +210,12 @@ impl Connection {
             }
         }
         if at == 0 {
-            self.send_ready(state);
+            self.send_ready_responses(state);
         }
     }
 
     /// Sends the responses that are ready, in the order of the requests.
-    pub(super) fn send_ready(&self, mut state: MutexGuard<'_, ConnectionState>) {
+    pub(super) fn send_ready_responses(&self, mut state: MutexGuard<'_, ResponseQueue>) {
         let was_idle = state.out.is_empty();
         while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseState::Ready(_), .. })) {
             if let Some(ResponseSlot { reply: ResponseState::Ready(Some(frame)), .. }) = state.slots.pop_front() {
@@ -229,7 +229,7 @@ impl Connection {
             }
         }
         let mut is_left = !state.out.is_empty();
-        if was_idle && is_left && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.may_write() {
+        if was_idle && is_left && state.out_bytes <= DIRECT_WRITE_BYTES && self.link.is_writable() {
             // An error shows again to the task that writes, which closes the connection.
             is_left = !matches!(self.write_some(&mut state), Ok(true));
         }
@@ -242,7 +242,7 @@ impl Connection {
     }
 
     /// Writes what the socket takes. True when nothing is left.
-    pub(super) fn write_some(&self, state: &mut ConnectionState) -> io::Result<bool> {
+    pub(super) fn write_some(&self, state: &mut ResponseQueue) -> io::Result<bool> {
         while !state.out.is_empty() {
             let slices: Vec<IoSlice> = state.out.iter().take(MAX_IO_SLICES).map(|piece| IoSlice::new(piece)).collect();
             let written = match &self.tls {
@@ -322,7 +322,7 @@ impl Connection {
 
     /// Whether responses have to be written before more requests are read. Otherwise memory fills up if a client does not read, or sends many large requests
     /// behind a Fetch that waits.
-    pub(super) fn is_full(&self, is_fetch: bool) -> bool {
+    pub(super) fn needs_backpressure(&self, is_fetch: bool) -> bool {
         let state = self.lock();
         state.slots.len() + state.delayed.len() >= MAX_REQUESTS
             || state.out_bytes >= MAX_UNSENT_BYTES

@@ -29,7 +29,7 @@ pub(super) struct ParsedToken {
 pub(super) fn parse_token(output: &str) -> Option<ParsedToken> {
     let output = output.trim();
     let (token, lifetime, account) = if output.starts_with('{') {
-        json_token(&serde_json::from_str(output).ok()?)?
+        parse_json_token(&serde_json::from_str(output).ok()?)?
     } else if let Some((token, ends_ms)) = parse_aws_pair(output) {
         (token.to_owned(), Some(time_until(Duration::from_millis(ends_ms))), None)
     } else {
@@ -40,7 +40,7 @@ pub(super) fn parse_token(output: &str) -> Option<ParsedToken> {
     is_token.then(|| ParsedToken { token: Secret::from(token), lifetime, account })
 }
 
-fn json_token(document: &Value) -> Option<(String, Option<Duration>, Option<String>)> {
+fn parse_json_token(document: &Value) -> Option<(String, Option<Duration>, Option<String>)> {
     // `gcloud config config-helper --format=json` prints the token among other things.
     let credential = document.get("credential").unwrap_or(document);
     let token = ["access_token", "accessToken", "token"].into_iter().find_map(|name| credential[name].as_str())?;
@@ -61,13 +61,13 @@ fn parse_aws_pair(output: &str) -> Option<(&str, u64)> {
     Some((token, ends_ms.parse().ok()?))
 }
 
-fn now() -> Duration {
+fn unix_now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// The time until a moment, given since 1970.
 fn time_until(ends: Duration) -> Duration {
-    ends.saturating_sub(now())
+    ends.saturating_sub(unix_now())
 }
 
 /// The remaining lifetime of a JWT, by its claim `exp`.
@@ -88,7 +88,7 @@ impl ParsedToken {
     ///
     /// # Errors
     /// If no account is known.
-    pub(super) fn for_google(self, account: Option<&str>) -> Result<ParsedToken, String> {
+    pub(super) fn to_google_token(self, account: Option<&str>) -> Result<ParsedToken, String> {
         if is_jwt(self.token.reveal()) {
             return Ok(self);
         }
@@ -96,7 +96,7 @@ impl ParsedToken {
             "Google's Kafka needs the account of the token: set sasl.username to the account, or let the command be \
              `gcloud config config-helper --format=json`",
         )?;
-        let issued = now();
+        let issued = unix_now();
         let ends = issued + self.lifetime.unwrap_or(GOOGLE_TOKEN_LIFETIME);
         let header = json!({ "typ": "JWT", "alg": "GOOG_OAUTH2_TOKEN" });
         let claims = json!({ "exp": ends.as_secs(), "iat": issued.as_secs(), "scope": "kafka", "sub": account });
@@ -114,7 +114,7 @@ mod tests {
         format!("{}.{}.c2ln", BASE64_URL_SAFE_NO_PAD.encode("{}"), BASE64_URL_SAFE_NO_PAD.encode(claims))
     }
 
-    fn is_about(lifetime: Option<Duration>, seconds: u64) -> bool {
+    fn is_approximately(lifetime: Option<Duration>, seconds: u64) -> bool {
         lifetime.is_some_and(|lifetime| {
             lifetime <= Duration::from_secs(seconds)
                 && lifetime + Duration::from_secs(60) > Duration::from_secs(seconds)
@@ -137,38 +137,42 @@ mod tests {
 
     #[test]
     fn the_tools_of_aws_and_google_print_more_than_a_token() {
-        let ends = now() + Duration::from_secs(900);
+        let ends = unix_now() + Duration::from_secs(900);
         let aws = parse_token(&format!("('aHR0cHM6Ly9rYWZrYQ', {})\n", ends.as_millis())).expect("a token");
-        assert!(aws.token.reveal() == "aHR0cHM6Ly9rYWZrYQ" && is_about(aws.lifetime, 900), "{:?}", aws.lifetime);
+        assert!(
+            aws.token.reveal() == "aHR0cHM6Ly9rYWZrYQ" && is_approximately(aws.lifetime, 900),
+            "{:?}",
+            aws.lifetime
+        );
         let ends = Timestamp::from_second(i64::try_from(ends.as_secs()).expect("small")).expect("a moment");
         let google = json!({
             "configuration": { "active_configuration": "default", "properties": { "core": { "account": "me@example.org" } } },
             "credential": { "access_token": "ya29.a0", "id_token": "e30", "token_expiry": ends.to_string() },
         });
         let google = parse_token(&google.to_string()).expect("a token");
-        assert!(google.token.reveal() == "ya29.a0" && is_about(google.lifetime, 900), "{:?}", google.lifetime);
-        let wrapped = google.for_google(None).expect("an account is given");
+        assert!(google.token.reveal() == "ya29.a0" && is_approximately(google.lifetime, 900), "{:?}", google.lifetime);
+        let wrapped = google.to_google_token(None).expect("an account is given");
         let parts: Vec<Vec<u8>> =
             wrapped.token.reveal().split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("text")).collect();
         let claims: Value = serde_json::from_slice(&parts[1]).expect("JSON");
         assert_eq!((claims["sub"].as_str(), &parts[2][..]), (Some("me@example.org"), &b"ya29.a0"[..]));
         assert!(String::from_utf8_lossy(&parts[0]).contains("GOOG_OAUTH2_TOKEN"));
-        assert_eq!(wrapped.clone().for_google(None).expect("it is one").token.reveal(), wrapped.token.reveal());
+        assert_eq!(wrapped.clone().to_google_token(None).expect("it is one").token.reveal(), wrapped.token.reveal());
     }
 
     #[test]
     fn a_token_of_google_alone_needs_an_account() {
         let plain = || parse_token("ya29.a0.b1").expect("a token");
-        assert!(plain().for_google(None).expect_err("whose is it?").contains("sasl.username"));
-        assert!(is_about(
-            parse_token(plain().for_google(Some("me")).expect("told").token.reveal()).and_then(|it| it.lifetime),
+        assert!(plain().to_google_token(None).expect_err("whose is it?").contains("sasl.username"));
+        assert!(is_approximately(
+            parse_token(plain().to_google_token(Some("me")).expect("told").token.reveal()).and_then(|it| it.lifetime),
             3_600
         ));
     }
 
     #[test]
     fn a_jwt_contains_its_lifetime() {
-        assert!(is_about(jwt_lifetime(&jwt(&format!(r#"{{"exp":{}}}"#, now().as_secs() + 1_000))), 1_000));
+        assert!(is_approximately(jwt_lifetime(&jwt(&format!(r#"{{"exp":{}}}"#, unix_now().as_secs() + 1_000))), 1_000));
         assert_eq!(jwt_lifetime(&jwt(r#"{"exp":1}"#)), Some(Duration::ZERO));
         assert_eq!(jwt_lifetime("abc"), None);
     }

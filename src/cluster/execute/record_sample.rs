@@ -10,12 +10,12 @@
 
 use super::CommandResult;
 use kafkarium_admin::format_table;
-use kafkarium_command::predicate::TopicAccess;
+use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_command::{DisplayRecord, PipelineRecordsArgs, Reply};
 use kafkarium_observer::pipelines::record_pairs::{
-    PairingResult, RecordPair, RecordSample, SampledRecord, newest, pair_records,
+    InputOutputPair, InputOutputSample, RecordPairing, SampledRecord, newest, pair_records,
 };
-use kafkarium_observer::view::{Application, PipelineEdge, Pipelines, ReadRequest, TailStart};
+use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicReadRequest};
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -32,56 +32,57 @@ const LOOKBACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
 const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
-pub type RecordReader<'a> = &'a mut dyn FnMut(&ReadRequest, usize) -> Result<Vec<DisplayRecord>, String>;
+pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicReadRequest, usize) -> Result<Vec<DisplayRecord>, String>;
 
 /// Shows the last records before and after an application.
 ///
 /// # Errors
 /// If there is no such application, or it does not use a topic that is named.
-pub fn execute_tap(
-    pipelines: &Pipelines,
-    one: &Application,
+pub fn execute_sample(
+    pipelines: &PipelineGraph,
+    one: &PipelineApplication,
     options: &PipelineRecordsArgs,
-    read: RecordReader,
+    read: ReadRecordsFn,
 ) -> CommandResult {
     let mut notes = Vec::new();
-    let reads = select_topics(one, TopicAccess::Read, &options.reads, &mut notes)?;
-    let writes = select_topics(one, TopicAccess::Write, &options.writes, &mut notes)?;
-    let mut tapping = RecordSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
-    let passages = match (reads.is_empty(), writes.is_empty()) {
-        (_, true) => tapping.last_read(&reads, options.max),
+    let reads = select_topics(one, TopicAccessKind::Read, &options.reads, &mut notes)?;
+    let writes = select_topics(one, TopicAccessKind::Write, &options.writes, &mut notes)?;
+    let mut sampler = PipelineSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
+    let pairs = match (reads.is_empty(), writes.is_empty()) {
+        (_, true) => sampler.last_read(&reads, options.max),
         (true, false) => {
-            let written = tapping.last_written(&writes).into_iter();
-            newest(written.map(|after| RecordPair { before: None, after: Some(after) }).collect(), options.max)
+            let written = sampler.last_written(&writes).into_iter();
+            newest(written.map(|after| InputOutputPair { before: None, after: Some(after) }).collect(), options.max)
         }
-        (false, false) => tapping.paired_records(&reads, &writes, options.max),
+        (false, false) => sampler.paired_records(&reads, &writes, options.max),
     };
-    tapping.notes.extend(writes.iter().filter_map(|topic| {
+    sampler.notes.extend(writes.iter().filter_map(|topic| {
         let others: Vec<String> = pipelines
-            .applications_of(TopicAccess::Write, topic)
+            .applications_of(TopicAccessKind::Write, topic)
             .into_iter()
             .filter(|name| *name != *one.name)
             .collect();
         (!others.is_empty()).then(|| format!("{topic} is written by {} too.", others.join(", ")))
     }));
-    let tap = RecordSample { application: one.name.to_string(), reads, writes, passages, notes: tapping.notes };
-    let data = serde_json::to_value(&tap).unwrap_or_else(|error| json!({ "error": error.to_string() }));
-    Ok(Reply::with_data(format_tap(&tap), data))
+    let sample =
+        InputOutputSample { application: one.name.to_string(), reads, writes, passages: pairs, notes: sampler.notes };
+    let data = serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
+    Ok(Reply::with_data(format_sample(&sample), data))
 }
 
 /// The topics to read: those that are named, else the busiest ones that pass data on.
 fn select_topics(
-    one: &Application,
-    does: TopicAccess,
+    one: &PipelineApplication,
+    access: TopicAccessKind,
     named: &[String],
     notes: &mut Vec<String>,
 ) -> Result<Vec<String>, Reply> {
-    let verb = if does == TopicAccess::Read { "reads" } else { "writes" };
-    let mut edges: Vec<&PipelineEdge> = one.edges(does).iter().filter(|edge| !edge.own).collect();
+    let verb = if access == TopicAccessKind::Read { "reads" } else { "writes" };
+    let mut edges: Vec<&PipelineEdge> = one.edges(access).iter().filter(|edge| !edge.own).collect();
     let all = |edges: &[&PipelineEdge]| edges.iter().map(|edge| edge.topic.to_string()).collect::<Vec<_>>();
     // Clients cannot see which programs write: the user may name the topics.
     let is_known =
-        |topic: &&String| one.edges(does).is_empty() || one.edges(does).iter().any(|edge| *edge.topic == **topic);
+        |topic: &&String| one.edges(access).is_empty() || one.edges(access).iter().any(|edge| *edge.topic == **topic);
     if let Some(unknown) = named.iter().find(|topic| !is_known(topic)) {
         return Err(Reply::failed(format!("{} {verb} no {unknown}: it {verb} {}", one.name, all(&edges).join(", "))));
     }
@@ -89,22 +90,22 @@ fn select_topics(
         return Ok(named.to_vec());
     }
     edges.sort_by_key(|edge| Reverse(edge.records_per_s));
-    if let Some(beyond) = edges.get(TOPICS_MAX..).filter(|beyond| !beyond.is_empty()) {
-        notes.push(format!("It {verb} {} more topics: --{verb} names one.", beyond.len()));
+    if let Some(excess) = edges.get(TOPICS_MAX..).filter(|excess| !excess.is_empty()) {
+        notes.push(format!("It {verb} {} more topics: --{verb} names one.", excess.len()));
     }
     edges.truncate(TOPICS_MAX);
     Ok(all(&edges))
 }
 
-struct RecordSampler<'a> {
-    read: RecordReader<'a>,
+struct PipelineSampler<'a> {
+    read: ReadRecordsFn<'a>,
     notes: Vec<String>,
     /// How old records are when the application reads them, in milliseconds.
     lag_ms: i64,
 }
 
 /// How old records are when an application reads them. It follows from the group's lag, because clients fetch ahead.
-fn lag_ms(pipelines: &Pipelines, one: &Application) -> i64 {
+fn lag_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
     let of_edge = |edge: &PipelineEdge| {
         let topic = pipelines.topics.iter().find(|topic| topic.name == edge.topic)?;
         (edge.waits? * 1_000).checked_div(topic.records_per_s)
@@ -113,14 +114,14 @@ fn lag_ms(pipelines: &Pipelines, one: &Application) -> i64 {
     i64::try_from(lag_ms).unwrap_or(0)
 }
 
-impl RecordSampler<'_> {
+impl PipelineSampler<'_> {
     /// The records of topics, and whether there are more.
     fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledRecord>, bool) {
-        let (mut all, mut is_cut) = (Vec::new(), false);
+        let (mut all, mut is_truncated) = (Vec::new(), false);
         for topic in topics {
-            match (self.read)(&ReadRequest { topic: topic.clone(), from, ..ReadRequest::default() }, max) {
+            match (self.read)(&TopicReadRequest { topic: topic.clone(), from, ..TopicReadRequest::default() }, max) {
                 Ok(records) => {
-                    is_cut |= records.len() >= max;
+                    is_truncated |= records.len() >= max;
                     all.extend(records.into_iter().map(|record| SampledRecord::from_record(topic, record)));
                 }
                 Err(reason) => {
@@ -131,7 +132,7 @@ impl RecordSampler<'_> {
                 }
             }
         }
-        (all, is_cut)
+        (all, is_truncated)
     }
 
     /// The last written records, the newest first.
@@ -143,7 +144,7 @@ impl RecordSampler<'_> {
     }
 
     /// The last records that an application without output has read, without its lag.
-    fn last_read(&mut self, topics: &[String], max: usize) -> Vec<RecordPair> {
+    fn last_read(&mut self, topics: &[String], max: usize) -> Vec<InputOutputPair> {
         let mut all = Vec::new();
         for topic in topics {
             let topics = std::slice::from_ref(topic);
@@ -157,14 +158,14 @@ impl RecordSampler<'_> {
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
-        newest(all.into_iter().map(|before| RecordPair { before: Some(before), after: None }).collect(), max)
+        newest(all.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }).collect(), max)
     }
 
     /// The last written records, each with its input.
-    fn paired_records(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<RecordPair> {
+    fn paired_records(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<InputOutputPair> {
         let written = self.last_written(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
-        let (mut best, mut is_cut) = (PairingResult::default(), false);
+        let (mut best, mut is_truncated) = (RecordPairing::default(), false);
         if let Some(first_ms) =
             written.iter().filter(|record| record.key.is_some()).map(|record| record.timestamp).min()
         {
@@ -172,21 +173,21 @@ impl RecordSampler<'_> {
             for back_ms in std::iter::once(first_back_ms).chain(LOOKBACK_MS) {
                 let (read, is_more) =
                     self.read_records(reads, TailStart::Time(first_ms.saturating_sub(back_ms)), READ_MAX);
-                is_cut |= is_more;
+                is_truncated |= is_more;
                 let found = pair_records(read, &written, self.lag_ms);
-                let is_better = (found.passages.len(), found.similarity) > (best.passages.len(), best.similarity);
+                let is_better = (found.pairs.len(), found.similarity) > (best.pairs.len(), best.similarity);
                 if is_better {
                     best = found;
-                } else if best.passages.len() * 2 > with_key {
+                } else if best.pairs.len() * 2 > with_key {
                     break;
                 }
             }
         }
-        if !best.passages.is_empty() {
+        if !best.pairs.is_empty() {
             return best.newest(max);
         }
         if !written.is_empty() {
-            self.notes.push(match (with_key, is_cut) {
+            self.notes.push(match (with_key, is_truncated) {
                 (0, _) => "What it writes has no keys, so records cannot be matched.".to_owned(),
                 (_, true) => format!("No records match among the last {READ_MAX}."),
                 (_, false) => {
@@ -194,11 +195,11 @@ impl RecordSampler<'_> {
                 }
             });
         }
-        let written = written.into_iter().map(|after| RecordPair { before: None, after: Some(after) }).collect();
-        let mut passages = newest(written, max.div_ceil(2));
-        let capacity = max - passages.len();
-        passages.extend(self.last_read(reads, capacity));
-        passages
+        let written = written.into_iter().map(|after| InputOutputPair { before: None, after: Some(after) }).collect();
+        let mut pairs = newest(written, max.div_ceil(2));
+        let capacity = max - pairs.len();
+        pairs.extend(self.last_read(reads, capacity));
+        pairs
     }
 }
 
@@ -214,7 +215,7 @@ fn truncate_value(value: Option<&str>) -> String {
     short
 }
 
-fn format_tap(tap: &RecordSample) -> String {
+fn format_sample(sample: &InputOutputSample) -> String {
     let cell = |record: &Option<SampledRecord>| {
         record.as_ref().map_or_else(
             || "-".to_owned(),
@@ -229,20 +230,16 @@ fn format_tap(tap: &RecordSample) -> String {
             },
         )
     };
-    let row = |passage: &RecordPair| {
-        let key = passage.before.as_ref().or(passage.after.as_ref()).and_then(|record| record.key.as_deref());
-        vec![
-            key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key))),
-            cell(&passage.before),
-            cell(&passage.after),
-        ]
+    let row = |pair: &InputOutputPair| {
+        let key = pair.before.as_ref().or(pair.after.as_ref()).and_then(|record| record.key.as_deref());
+        vec![key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key))), cell(&pair.before), cell(&pair.after)]
     };
-    let rows: Vec<Vec<String>> = tap.passages.iter().map(row).collect();
+    let rows: Vec<Vec<String>> = sample.passages.iter().map(row).collect();
     let table = match rows.is_empty() {
-        true => format!("No records have passed {}.", tap.application),
+        true => format!("No records have passed {}.", sample.application),
         false => format_table(&["KEY", "READ", "WRITTEN"], &rows),
     };
-    tap.notes.iter().cloned().chain([table]).collect::<Vec<_>>().join("\n")
+    sample.notes.iter().cloned().chain([table]).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
@@ -251,15 +248,20 @@ mod tests {
     use kafkarium_observer::view::PipelineTopic;
     use std::sync::Arc;
 
-    fn application(reads: &[&str], writes: &[&str]) -> Application {
+    fn application(reads: &[&str], writes: &[&str]) -> PipelineApplication {
         let edges = |topics: &[&str]| {
             topics.iter().map(|topic| PipelineEdge { topic: Arc::from(*topic), ..PipelineEdge::default() }).collect()
         };
-        Application { name: Arc::from("enrich"), reads: edges(reads), writes: edges(writes), ..Application::default() }
+        PipelineApplication {
+            name: Arc::from("enrich"),
+            reads: edges(reads),
+            writes: edges(writes),
+            ..PipelineApplication::default()
+        }
     }
 
     /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other keys.
-    fn records(request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn records(request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (late_ms, prefix) = match request.topic.as_str() {
             "orders" => (0, "eu"),
             "slow" => (20_000, "eu"),
@@ -282,29 +284,33 @@ mod tests {
         Ok((first.max(0)..end).take(max).map(one).collect())
     }
 
-    fn tap(one: &Application, options: PipelineRecordsArgs) -> Result<RecordSample, String> {
-        tap_of(&Pipelines::default(), one, options)
+    fn sample(one: &PipelineApplication, options: PipelineRecordsArgs) -> Result<InputOutputSample, String> {
+        sample_of(&PipelineGraph::default(), one, options)
     }
 
-    fn tap_of(observed: &Pipelines, one: &Application, options: PipelineRecordsArgs) -> Result<RecordSample, String> {
-        match execute_tap(observed, one, &options, &mut records) {
+    fn sample_of(
+        observed: &PipelineGraph,
+        one: &PipelineApplication,
+        options: PipelineRecordsArgs,
+    ) -> Result<InputOutputSample, String> {
+        match execute_sample(observed, one, &options, &mut records) {
             Ok(Reply::Done { data, .. }) => Ok(serde_json::from_value(data).expect("a tap")),
             Ok(other) | Err(other) => Err(format!("{other:?}")),
         }
     }
 
-    fn offsets(tap: &RecordSample) -> Vec<(Option<i64>, Option<i64>)> {
+    fn offsets(sample: &InputOutputSample) -> Vec<(Option<i64>, Option<i64>)> {
         let offset = |record: &Option<SampledRecord>| record.as_ref().map(|record| record.offset);
-        tap.passages.iter().map(|passage| (offset(&passage.before), offset(&passage.after))).collect()
+        sample.passages.iter().map(|pair| (offset(&pair.before), offset(&pair.after))).collect()
     }
 
     #[test]
-    fn what_was_read_long_before_is_found() {
+    fn an_input_record_long_before_its_output_is_found() {
         let options = PipelineRecordsArgs { max: 2, ..PipelineRecordsArgs::default() };
-        let found = tap(&application(&["orders"], &["slow"]), options.clone()).expect("records");
+        let found = sample(&application(&["orders"], &["slow"]), options.clone()).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999)), (Some(7_998), Some(7_998))]);
         assert_eq!(found.notes, [""; 0]);
-        let found = tap(&application(&["orders"], &["other"]), options).expect("records");
+        let found = sample(&application(&["orders"], &["other"]), options).expect("records");
         assert_eq!(offsets(&found), [(None, Some(9_999)), (Some(9_999), None)]);
         assert!(found.notes[0].contains("other keys"), "{:?}", found.notes);
     }
@@ -314,8 +320,8 @@ mod tests {
         let mut sink = application(&["orders"], &[]);
         sink.reads[0].waits = Some(500);
         let orders = PipelineTopic { name: Arc::from("orders"), records_per_s: 100, ..PipelineTopic::default() };
-        let observed = Pipelines { topics: vec![orders], ..Pipelines::default() };
-        let found = tap_of(&observed, &sink, PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
+        let observed = PipelineGraph { topics: vec![orders], ..PipelineGraph::default() };
+        let found = sample_of(&observed, &sink, PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
             .expect("records");
         assert_eq!(offsets(&found), [(Some(9_499), None)]);
     }
@@ -323,24 +329,25 @@ mod tests {
     #[test]
     fn topics_can_be_chosen_and_failures_are_reported() {
         let both = application(&["orders", "gone"], &["slow"]);
-        let found = tap(&both, PipelineRecordsArgs::default()).expect("records");
+        let found = sample(&both, PipelineRecordsArgs::default()).expect("records");
         assert!(found.notes.iter().any(|note| note.contains("no topic gone")), "{:?}", found.notes);
         assert_eq!(found.passages.len(), PipelineRecordsArgs::default().max);
         let of = |topic: &str| PipelineRecordsArgs { reads: vec![topic.to_owned()], ..PipelineRecordsArgs::default() };
-        assert_eq!(tap(&both, of("orders")).expect("records").notes, [""; 0]);
-        let refused = tap(&both, of("others")).expect_err("it does not read that");
+        assert_eq!(sample(&both, of("orders")).expect("records").notes, [""; 0]);
+        let refused = sample(&both, of("others")).expect_err("it does not read that");
         assert!(refused.contains("reads no others: it reads orders, gone"), "{refused}");
-        let unseen = PipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..PipelineRecordsArgs::default() };
-        let found = tap(&application(&["orders"], &[]), unseen).expect("records");
+        let unknown_access =
+            PipelineRecordsArgs { writes: vec!["slow".to_owned()], max: 1, ..PipelineRecordsArgs::default() };
+        let found = sample(&application(&["orders"], &[]), unknown_access).expect("records");
         assert_eq!(offsets(&found), [(Some(7_999), Some(7_999))], "somebody knows what it writes");
     }
 
     #[test]
     fn a_record_takes_a_line() {
         let found =
-            tap(&application(&[], &["orders"]), PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
+            sample(&application(&[], &["orders"]), PipelineRecordsArgs { max: 1, ..PipelineRecordsArgs::default() })
                 .expect("records");
-        assert_eq!(format_tap(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
+        assert_eq!(format_sample(&found), "KEY      READ  WRITTEN\neu-9999  -     orders-0@9999 { }");
         assert_eq!(truncate_value(Some(&"x".repeat(VALUE_CHARS_MAX + 1))).chars().count(), VALUE_CHARS_MAX);
     }
 }

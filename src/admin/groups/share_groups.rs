@@ -5,7 +5,7 @@
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
-use super::{PLACEHOLDER, PartitionOffsets, group_id, topic_metadata};
+use super::{OffsetsByPartition, PLACEHOLDER, group_id, topic_metadata};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -43,8 +43,8 @@ pub(super) fn describe_share_group(
         tasks: Vec::new(),
         assigned: owns(&member.assignment),
         id: member.member_id.to_string(),
-        instance: None,
-        client: member.client_id.to_string(),
+        instance_id: None,
+        client_id: member.client_id.to_string(),
         host: member.client_host.to_string(),
         epoch: Some(member.member_epoch),
     };
@@ -62,12 +62,12 @@ pub(super) fn start_offsets(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
-) -> Result<PartitionOffsets, AdminError> {
+) -> Result<OffsetsByPartition, AdminError> {
     let request_group =
         DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
-    let mut offsets = PartitionOffsets::new();
+    let mut offsets = OffsetsByPartition::new();
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
         for topic in found.topics {
@@ -82,7 +82,7 @@ pub(super) fn start_offsets(
 /// Changes start offsets.
 pub(super) fn alter_start_offsets(
     group: &str,
-    offsets: &PartitionOffsets,
+    offsets: &OffsetsByPartition,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
@@ -123,11 +123,11 @@ pub(super) fn describe(
         }
     }
     let keys: BTreeSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
-    let mut ends = PartitionOffsets::new();
+    let mut ends = OffsetsByPartition::new();
     for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
         // The end of a deleted topic is unknown.
         let Ok(found) = topic_metadata(topic, transport) else { continue };
-        let latest = topics::offsets(&found, topics::LATEST, transport);
+        let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }
     let (mut rows, mut data) = (Vec::new(), Vec::new());

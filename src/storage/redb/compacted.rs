@@ -3,20 +3,22 @@
 //! Invariants: an offset is either in a run or in the stream. Runs do not overlap. Before a gap the stream ends with a
 //! batch, and after it it begins with one, which is in the index.
 
-use super::stream::{floor_value, locate, missing_byte_error, parse_checked_batch, parse_checked_header, walk_headers};
-use super::writer::FlushWriter;
+use super::stream::{
+    floor_value, lookup_position, missing_byte_error, parse_checked_batch, parse_checked_header, visit_headers,
+};
+use super::writer::DbFlushWriter;
 use super::{DatabaseError, HEADER_SIZE, REWRITTEN, Result, VALUE_SIZE};
-use crate::flush::Rewrite;
+use crate::flush::CompactedRange;
 use bytes::{Bytes, BytesMut};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::LogId;
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableError};
 use std::ops::{ControlFlow, Range};
 
-pub(super) type RunTable = ReadOnlyTable<(u64, i64), &'static [u8]>;
+pub(super) type CompactedRunTable = ReadOnlyTable<(u64, i64), &'static [u8]>;
 
 /// The table of rewritten runs; `None` in a database without compacted logs.
-pub(super) fn open_run_table(read: &ReadTransaction) -> Result<Option<RunTable>> {
+pub(super) fn open_run_table(read: &ReadTransaction) -> Result<Option<CompactedRunTable>> {
     match read.open_table(REWRITTEN) {
         Ok(table) => Ok(Some(table)),
         Err(TableError::TableDoesNotExist(_)) => Ok(None),
@@ -35,22 +37,22 @@ pub(super) struct CompactedRun {
 }
 
 /// The runs of a log within some offsets, one after another.
-pub(super) struct RunCursor<'t, T> {
+pub(super) struct CompactedRunCursor<'t, T> {
     table: &'t T,
     log: LogId,
     within: Range<i64>,
     next_key: Option<i64>,
 }
 
-impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> RunCursor<'t, T> {
+impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> CompactedRunCursor<'t, T> {
     /// From the run that may hold the first offset on.
-    pub(super) fn starting_at(table: &'t T, log: LogId, within: Range<i64>) -> Result<RunCursor<'t, T>> {
+    pub(super) fn starting_at(table: &'t T, log: LogId, within: Range<i64>) -> Result<CompactedRunCursor<'t, T>> {
         let before = table.range((log.0, i64::MIN)..=(log.0, within.start))?.next_back().transpose()?;
         let next_key = match before {
             Some((key, _)) => Some(key.value().1),
             None => Some(within.start),
         };
-        Ok(RunCursor { table, log, within, next_key })
+        Ok(CompactedRunCursor { table, log, within, next_key })
     }
 
     /// The next run within the wanted offsets.
@@ -88,7 +90,7 @@ fn parse_run(log: LogId, value: &[u8]) -> Result<Vec<Batch>> {
 }
 
 /// Damages the batch of a run that holds an offset. Returns its offset, and a position that no stream has.
-pub(super) fn corrupt(
+pub(super) fn corrupt_run(
     table: &mut Table<'_, (u64, i64), &'static [u8]>,
     log: LogId,
     offset: i64,
@@ -111,9 +113,9 @@ pub(super) fn corrupt(
     Ok(None)
 }
 
-impl FlushWriter<'_> {
+impl DbFlushWriter<'_> {
     /// Removes a range from the stream and from the runs, and adds its remaining batches as runs.
-    pub(super) fn rewrite(&mut self, log: LogId, rewrite: &Rewrite, end_position: u64) -> Result<()> {
+    pub(super) fn rewrite(&mut self, log: LogId, rewrite: &CompactedRange, end_position: u64) -> Result<()> {
         self.remove_from_stream(log, &rewrite.range, end_position)?;
         self.remove_from_runs(log, &rewrite.range)?;
         self.put_run(log, &rewrite.batches)
@@ -121,9 +123,9 @@ impl FlushWriter<'_> {
 
     /// Removes the batches of the stream that begin within a range.
     fn remove_from_stream(&mut self, log: LogId, range: &Range<i64>, end_position: u64) -> Result<()> {
-        let Some(from) = locate(&self.index, log, range.start)? else { return Ok(()) };
+        let Some(from) = lookup_position(&self.index, log, range.start)? else { return Ok(()) };
         let (mut begin, mut after) = (None, None);
-        walk_headers(&self.data, log, from, end_position, |header, position| {
+        visit_headers(&self.data, log, from, end_position, |header, position| {
             if header.base_offset >= range.end {
                 after = Some((header.base_offset, position));
                 return ControlFlow::Break(());
@@ -208,7 +210,7 @@ impl FlushWriter<'_> {
     }
 
     /// Removes the batches of runs that hold an offset at or above an end.
-    pub(super) fn cut_rewritten(&mut self, log: LogId, end_offset: i64) -> Result<()> {
+    pub(super) fn truncate_runs(&mut self, log: LogId, end_offset: i64) -> Result<()> {
         let last = self.last_run(log, end_offset)?;
         self.rewritten.retain_in((log.0, end_offset)..=(log.0, i64::MAX), |_, _| false)?;
         let Some((key, batches)) = last else { return Ok(()) };
@@ -221,7 +223,7 @@ impl FlushWriter<'_> {
     }
 
     /// Removes the runs that end before the log's start.
-    pub(super) fn trim_rewritten(&mut self, log: LogId, start_offset: i64) -> Result<()> {
+    pub(super) fn trim_runs(&mut self, log: LogId, start_offset: i64) -> Result<()> {
         let Some((key, batches)) = self.last_run(log, start_offset + 1)? else { return Ok(()) };
         let is_needed = batches.last().is_some_and(|batch| batch.header.last_offset() >= start_offset);
         let end = if is_needed { key } else { key + 1 };

@@ -7,8 +7,8 @@
 //! before they are persisted here.
 
 use super::timers::ReplicaTimer;
-use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint};
-use crate::io::{Ctx, LogRead};
+use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint};
+use crate::io::{Ctx, LogReader};
 use crate::mutant::Mutant;
 use crate::rpc::Rpc;
 use crate::time::Instant;
@@ -24,7 +24,7 @@ const READERS_TIMEOUT_MS: u64 = 600_000;
 
 /// A partition that is active in a session: the follower receives its records and high watermark.
 #[derive(Debug, Clone)]
-struct SessionPartition {
+struct FollowerSessionPartition {
     offset: i64,
     max_bytes: u32,
     sent_high_watermark: i64,
@@ -33,7 +33,7 @@ struct SessionPartition {
 
 /// A follower's request that waits for records or other changes.
 #[derive(Debug, Clone)]
-struct ParkedFetch {
+struct ParkedFollowerFetch {
     correlation_id: u64,
     deadline: Instant,
     max_bytes: usize,
@@ -41,11 +41,11 @@ struct ParkedFetch {
 
 /// The session of one follower.
 #[derive(Debug, Clone)]
-pub(crate) struct FollowerSession {
+pub(crate) struct FollowerFetchSession {
     id: i32,
     next_epoch: i32,
     broker_epoch: i64,
-    active: BTreeMap<PartitionId, SessionPartition>,
+    active: BTreeMap<PartitionId, FollowerSessionPartition>,
     /// Partitions with records beyond the follower's position.
     ready: BTreeSet<PartitionId>,
     /// Those that the throttle holds back.
@@ -60,14 +60,14 @@ pub(crate) struct FollowerSession {
     is_urgent: bool,
     /// The first partition of the next response: they take turns.
     next_partition: Option<PartitionId>,
-    parked: Option<ParkedFetch>,
+    parked: Option<ParkedFollowerFetch>,
     /// When the follower last sent a fetch.
     pub last_fetch_at: Instant,
 }
 
-impl FollowerSession {
-    fn new(id: i32, broker_epoch: i64, now: Instant) -> FollowerSession {
-        FollowerSession {
+impl FollowerFetchSession {
+    fn new(id: i32, broker_epoch: i64, now: Instant) -> FollowerFetchSession {
+        FollowerFetchSession {
             id,
             next_epoch: 0,
             broker_epoch,
@@ -87,8 +87,8 @@ impl FollowerSession {
 
     /// A partition has records beyond the follower's position. Returns whether to respond now.
     pub fn mark_ready(&mut self, id: PartitionId) -> bool {
-        let may_go = self.active.contains_key(&id) && !self.throttled.contains(&id);
-        may_go && self.ready.insert(id) && self.parked.is_some()
+        let is_unthrottled = self.active.contains_key(&id) && !self.throttled.contains(&id);
+        is_unthrottled && self.ready.insert(id) && self.parked.is_some()
     }
 
     /// The same, but forgotten if no request waits, for a mutant.
@@ -124,7 +124,7 @@ impl FollowerSession {
 
 impl ReplicaManager {
     /// A follower fetches. The response is sent at once or when there is news.
-    pub fn on_peer_fetch(
+    pub fn on_follower_fetch(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
@@ -134,8 +134,8 @@ impl ReplicaManager {
         request: ReplicaFetchRequest,
     ) {
         self.begin_step(cx, env);
-        match self.open_session(cx, env, from, &request) {
-            Ok(()) => self.handle_positions(cx, env, from, correlation_id, request),
+        match self.open_follower_session(cx, env, from, &request) {
+            Ok(()) => self.handle_fetch_positions(cx, env, from, correlation_id, request),
             Err(error) => {
                 let response = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
                 Rpc::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
@@ -144,27 +144,27 @@ impl ReplicaManager {
         self.finish_step(cx, rpc, env);
     }
 
-    fn open_session(
+    fn open_follower_session(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
         from: BrokerId,
         request: &ReplicaFetchRequest,
     ) -> Result<(), ErrorCode> {
-        if !self.is_current {
+        if !self.is_metadata_current {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let registered = env.image.brokers.get(&from).map_or(-1, |broker| broker.broker_epoch);
-        let known = self.peers.get(&from).map_or(-1, |peer| peer.broker_epoch);
+        let known = self.follower_sessions.get(&from).map_or(-1, |peer| peer.broker_epoch);
         if request.broker_epoch < registered.max(known) {
             return Err(ErrorCode::StaleBrokerEpoch);
         }
         if request.session_epoch == 0 {
-            self.close_session(from);
+            self.close_follower_session(from);
             let id = i32::try_from(cx.rng.range(1, 0x7FFF_FFFF)).expect("31 bits");
-            self.peers.insert(from, FollowerSession::new(id, request.broker_epoch, cx.now));
+            self.follower_sessions.insert(from, FollowerFetchSession::new(id, request.broker_epoch, cx.now));
         }
-        let peer = self.peers.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let peer = self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         if request.session_epoch != 0 && (peer.id != request.session_id || peer.broker_epoch != request.broker_epoch) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -176,7 +176,7 @@ impl ReplicaManager {
         Ok(())
     }
 
-    fn handle_positions(
+    fn handle_fetch_positions(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -189,20 +189,20 @@ impl ReplicaManager {
         let requested = request.partitions.iter().map(|partition| &partition.partition);
         for id in request.forgotten.iter().chain(requested) {
             self.deactivate_follower(*id, from);
-            self.peers.get_mut(&from).expect("just opened").early_positions.remove(id);
+            self.follower_sessions.get_mut(&from).expect("just opened").early_positions.remove(id);
         }
         for partition in request.partitions {
-            self.handle_position(cx, env, from, request.broker_epoch, partition);
+            self.handle_fetch_position(cx, env, from, request.broker_epoch, partition);
         }
         let deadline = cx.now.plus_millis(u64::from(request.max_wait_ms));
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(usize::MAX);
-        let peer = self.peers.get_mut(&from).expect("just opened");
-        peer.parked = Some(ParkedFetch { correlation_id, deadline, max_bytes });
+        let peer = self.follower_sessions.get_mut(&from).expect("just opened");
+        peer.parked = Some(ParkedFollowerFetch { correlation_id, deadline, max_bytes });
         self.timers.set(deadline, ReplicaTimer::PeerFetch(from));
-        self.touched_peers.insert(from);
+        self.touched_followers.insert(from);
     }
 
-    fn handle_position(
+    fn handle_fetch_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -214,12 +214,12 @@ impl ReplicaManager {
         if known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch)
             && !cx.has_mutant(Mutant::NoLeaderEpochFencing)
         {
-            let peer = self.peers.get_mut(&from).expect("just opened");
+            let peer = self.follower_sessions.get_mut(&from).expect("just opened");
             peer.early_positions.insert(position.partition, position);
             return;
         }
         if let Err(response) = self.validate_position(cx, env, from, broker_epoch, &position) {
-            let peer = self.peers.get_mut(&from).expect("just opened");
+            let peer = self.follower_sessions.get_mut(&from).expect("just opened");
             peer.responses.push(*response);
         }
     }
@@ -237,13 +237,13 @@ impl ReplicaManager {
     /// Metadata of a partition was applied: uses the positions that faster followers have already sent.
     pub(super) fn apply_early_positions(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         let position: Vec<(BrokerId, i64, ReplicaFetchPartition)> = self
-            .peers
+            .follower_sessions
             .iter_mut()
             .filter_map(|(follower, peer)| Some((*follower, peer.broker_epoch, peer.early_positions.remove(&id)?)))
             .collect();
         for (follower, broker_epoch, position) in position {
-            self.handle_position(cx, env, follower, broker_epoch, position);
-            self.touched_peers.insert(follower);
+            self.handle_fetch_position(cx, env, follower, broker_epoch, position);
+            self.touched_followers.insert(follower);
         }
     }
 
@@ -259,7 +259,7 @@ impl ReplicaManager {
         let id = position.partition;
         let error_response = |error| Box::new(error_response(env, id, error));
         let fence = if cx.has_mutant(Mutant::NoLeaderEpochFencing) { -1 } else { position.current_leader_epoch };
-        let replica = self.find_replica(env, id, fence, ReplicaAccess::Leader).map_err(error_response)?;
+        let replica = self.find_replica(env, id, fence, RequiredReplicaRole::Leader).map_err(error_response)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if !leader.followers.contains_key(&from) {
             // The follower knows of a reassignment that this broker has not applied yet.
@@ -268,10 +268,10 @@ impl ReplicaManager {
         let (start, end, high_watermark) =
             (replica.log.start_offset(), replica.log.end_offset(), replica.high_watermark);
         let diverging = replica.log.diverging_epoch(position.last_fetched_epoch, position.fetch_offset);
-        let is_same_term = position.current_leader_epoch == replica.leader_epoch;
+        let is_same_epoch = position.current_leader_epoch == replica.leader_epoch;
         let diverging = match cx.mutant {
             Some(Mutant::NoEpochComparison) => diverging.filter(|end| end.end_offset < position.fetch_offset),
-            Some(Mutant::NoLeaderEpochFencing) => diverging.filter(|_| is_same_term),
+            Some(Mutant::NoLeaderEpochFencing) => diverging.filter(|_| is_same_epoch),
             _ => diverging,
         };
         if let Some(diverging) = diverging {
@@ -335,9 +335,9 @@ impl ReplicaManager {
         progress.update_fetch_state(cx.now, position.fetch_offset, position.log_start_offset, broker_epoch, end);
         progress.is_active_in_session = true;
         let needs_high_watermark = progress.needs_high_watermark(cx.now, high_watermark);
-        let peer = self.peers.get_mut(&from).expect("just opened");
+        let peer = self.follower_sessions.get_mut(&from).expect("just opened");
         peer.is_urgent |= needs_high_watermark;
-        let slot = SessionPartition {
+        let slot = FollowerSessionPartition {
             offset: position.fetch_offset,
             max_bytes: position.max_bytes,
             // Nothing was sent for this position yet.
@@ -364,7 +364,7 @@ impl ReplicaManager {
     }
 
     fn deactivate_follower(&mut self, id: PartitionId, follower: BrokerId) {
-        if let Some(peer) = self.peers.get_mut(&follower) {
+        if let Some(peer) = self.follower_sessions.get_mut(&follower) {
             peer.deactivate(id);
         }
         let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
@@ -373,8 +373,8 @@ impl ReplicaManager {
         }
     }
 
-    fn close_session(&mut self, follower: BrokerId) {
-        let Some(peer) = self.peers.remove(&follower) else { return };
+    fn close_follower_session(&mut self, follower: BrokerId) {
+        let Some(peer) = self.follower_sessions.remove(&follower) else { return };
         for id in peer.active.into_keys() {
             self.deactivate_follower(id, follower);
         }
@@ -392,43 +392,45 @@ impl ReplicaManager {
             return;
         };
         for follower in leader.followers.keys() {
-            if let Some(peer) = self.peers.get_mut(follower)
+            if let Some(peer) = self.follower_sessions.get_mut(follower)
                 && peer.mark_urgent(id)
             {
-                self.touched_peers.insert(*follower);
+                self.touched_followers.insert(*follower);
             }
         }
     }
 
     /// The throttle lets a follower continue.
     pub(super) fn unthrottle_follower(&mut self, follower: BrokerId) {
-        let Some(peer) = self.peers.get_mut(&follower) else { return };
+        let Some(peer) = self.follower_sessions.get_mut(&follower) else { return };
         let mut throttled = std::mem::take(&mut peer.throttled);
         peer.ready.append(&mut throttled);
-        self.touched_peers.insert(follower);
+        self.touched_followers.insert(follower);
     }
 
     /// A follower's parked fetch has waited long enough: responds with what there is.
-    pub(super) fn expire_peer_fetch(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let is_due = |peer: &&mut FollowerSession| peer.parked.as_ref().is_some_and(|parked| parked.deadline <= cx.now);
-        if self.peers.get_mut(&follower).filter(is_due).is_some() {
+    pub(super) fn expire_follower_fetch(&mut self, cx: &mut Ctx, follower: BrokerId) {
+        let is_due =
+            |peer: &&mut FollowerFetchSession| peer.parked.as_ref().is_some_and(|parked| parked.deadline <= cx.now);
+        if self.follower_sessions.get_mut(&follower).filter(is_due).is_some() {
             self.respond_to_follower(cx, follower);
         }
     }
 
     /// Answers the followers for which there is news.
-    pub(super) fn serve_touched_peers(&mut self, cx: &mut Ctx) {
-        for follower in std::mem::take(&mut self.touched_peers) {
-            if self.peers.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.should_respond()) {
+    pub(super) fn serve_touched_followers(&mut self, cx: &mut Ctx) {
+        for follower in std::mem::take(&mut self.touched_followers) {
+            if self.follower_sessions.get(&follower).is_some_and(|peer| peer.parked.is_some() && peer.should_respond())
+            {
                 self.respond_to_follower(cx, follower);
             }
         }
     }
 
     fn respond_to_follower(&mut self, cx: &mut Ctx, follower: BrokerId) {
-        let Some(mut peer) = self.peers.remove(&follower) else { return };
+        let Some(mut peer) = self.follower_sessions.remove(&follower) else { return };
         let Some(parked) = peer.parked.take() else {
-            self.peers.insert(follower, peer);
+            self.follower_sessions.insert(follower, peer);
             return;
         };
         self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
@@ -454,7 +456,7 @@ impl ReplicaManager {
             }
         }
         let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: responses };
-        self.peers.insert(follower, peer);
+        self.follower_sessions.insert(follower, peer);
         Rpc::respond(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
     }
 
@@ -463,7 +465,7 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         follower: BrokerId,
-        peer: &mut FollowerSession,
+        peer: &mut FollowerFetchSession,
         max_bytes: usize,
         responses: &mut Vec<ReplicaFetchResult>,
     ) {
@@ -482,9 +484,9 @@ impl ReplicaManager {
                 continue;
             }
             let Some(replica) = self.partitions.get(&id) else { continue };
-            let most = u64::from(slot.max_bytes).min(rate.unwrap_or(u64::MAX));
-            let limit = left.min(usize::try_from(most).unwrap_or(usize::MAX));
-            let log: &dyn LogRead = cx.log();
+            let partition_max = u64::from(slot.max_bytes).min(rate.unwrap_or(u64::MAX));
+            let limit = left.min(usize::try_from(partition_max).unwrap_or(usize::MAX));
+            let log: &dyn LogReader = cx.log();
             let (error, batches) = if slot.offset < replica.log.start_offset() {
                 // Deleted since the follower sent its position. After a response without records it would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
@@ -544,9 +546,9 @@ impl ReplicaManager {
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
         let Some(progress) = progress else { return };
         progress.has_readers_until = Some(now.plus_millis(READERS_TIMEOUT_MS));
-        let owes = progress.needs_high_watermark(now, high_watermark);
-        if owes && self.peers.get_mut(&follower).is_some_and(|peer| peer.mark_urgent(id)) {
-            self.touched_peers.insert(follower);
+        let needs_update = progress.needs_high_watermark(now, high_watermark);
+        if needs_update && self.follower_sessions.get_mut(&follower).is_some_and(|peer| peer.mark_urgent(id)) {
+            self.touched_followers.insert(follower);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Not here: the next step (`admin::reassignment`).
 
 use kafkarium_admin::reassignment::{Reassigner, ReassignmentRunner};
-use kafkarium_net::ClientDriver;
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,24 +18,24 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// The task that continues partition moves. It ends when it is dropped; the cluster completes the moves that have
 /// started.
 #[derive(Debug)]
-pub(crate) struct MoverTask {
+pub(crate) struct ReassignerTask {
     task: JoinHandle<()>,
     stop: watch::Sender<bool>,
     throttles_cleared: Arc<AtomicBool>,
 }
 
-impl Drop for MoverTask {
+impl Drop for ReassignerTask {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl MoverTask {
-    pub(super) fn spawn(runtime: &Handle, access: ConnectionConfig, mover: Reassigner) -> MoverTask {
+impl ReassignerTask {
+    pub(super) fn spawn(runtime: &Handle, config: ConnectionConfig, reassigner: Reassigner) -> ReassignerTask {
         let (stop, stopped) = watch::channel(false);
         let throttles_cleared = Arc::new(AtomicBool::new(false));
-        let task = runtime.spawn(run_mover(access, mover, stopped, Arc::clone(&throttles_cleared)));
-        MoverTask { task, stop, throttles_cleared }
+        let task = runtime.spawn(run_reassigner(config, reassigner, stopped, Arc::clone(&throttles_cleared)));
+        ReassignerTask { task, stop, throttles_cleared }
     }
 
     /// Whether it has removed throttles that an earlier move had left; true only once.
@@ -53,13 +53,13 @@ impl MoverTask {
     }
 }
 
-async fn run_mover(
-    access: ConnectionConfig,
-    mover: Reassigner,
+async fn run_reassigner(
+    config: ConnectionConfig,
+    reassigner: Reassigner,
     mut stopped: watch::Receiver<bool>,
     throttles_cleared: Arc<AtomicBool>,
 ) {
-    let mut driver = ClientDriver::open(ReassignmentRunner::new(mover, 0), access);
+    let mut driver = TcpDriver::open(ReassignmentRunner::new(reassigner, 0), config);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
             driver.client.stop();

@@ -13,7 +13,7 @@ use std::io::{self, BufRead, Write};
 /// If the input ends before.
 pub fn choose_cluster(
     clusters: &ClustersFile,
-    usual: &str,
+    default_servers: &str,
     input: &mut impl BufRead,
     output: &mut impl Write,
 ) -> Result<Option<String>, CliError> {
@@ -24,7 +24,7 @@ pub fn choose_cluster(
     let failed = |error: io::Error| CliError::new(ExitStatus::Io, error.to_string());
     writeln!(output, "Which cluster?").map_err(failed)?;
     let rows = cluster_rows(clusters);
-    for (row, number) in rows.iter().map(String::as_str).chain([usual]).zip(1..) {
+    for (row, number) in rows.iter().map(String::as_str).chain([default_servers]).zip(1..) {
         writeln!(output, "{number:3}  {row}").map_err(failed)?;
     }
     loop {
@@ -40,7 +40,7 @@ pub fn choose_cluster(
         match input_line.parse::<usize>().ok().and_then(|number| number.checked_sub(1)) {
             Some(index) if index < names.len() => return Ok(Some(names[index].clone())),
             Some(index) if index == names.len() => return Ok(None),
-            _ if input_line == usual => return Ok(None),
+            _ if input_line == default_servers => return Ok(None),
             _ => {}
         }
     }
@@ -50,7 +50,7 @@ pub fn choose_cluster(
 mod tests {
     use super::*;
 
-    const USUAL: &str = "localhost:9092";
+    const DEFAULT_SERVERS: &str = "localhost:9092";
 
     /// What is chosen by these lines, and what is asked.
     fn chosen(file: &str, lines: &str) -> (Result<Option<String>, ExitStatus>, String) {
@@ -59,8 +59,8 @@ mod tests {
         std::fs::write(&path, file).expect("written");
         let clusters = ClustersFile::read(&path).expect("read");
         let mut prompt = Vec::new();
-        let chosen = choose_cluster(&clusters, USUAL, &mut lines.as_bytes(), &mut prompt);
-        (chosen.map_err(|failure| failure.exit), String::from_utf8(prompt).expect("UTF-8"))
+        let chosen = choose_cluster(&clusters, DEFAULT_SERVERS, &mut lines.as_bytes(), &mut prompt);
+        (chosen.map_err(|failure| failure.status), String::from_utf8(prompt).expect("UTF-8"))
     }
 
     #[test]

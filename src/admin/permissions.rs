@@ -17,7 +17,7 @@ const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// The resource of a right.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Resource {
+pub enum ProtectedResource {
     Topic(String),
     Group(String),
     /// The cluster itself.
@@ -25,42 +25,44 @@ pub enum Resource {
     TransactionalId(String),
 }
 
-impl fmt::Display for Resource {
+impl fmt::Display for ProtectedResource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Resource::Topic(name) => write!(f, "the topic {name}"),
-            Resource::Group(name) => write!(f, "the group {name}"),
-            Resource::Cluster => f.write_str("the cluster"),
-            Resource::TransactionalId(name) => write!(f, "the transactional id {name}"),
+            ProtectedResource::Topic(name) => write!(f, "the topic {name}"),
+            ProtectedResource::Group(name) => write!(f, "the group {name}"),
+            ProtectedResource::Cluster => f.write_str("the cluster"),
+            ProtectedResource::TransactionalId(name) => write!(f, "the transactional id {name}"),
         }
     }
 }
 
-impl Resource {
+impl ProtectedResource {
     /// The options of `kafka-acls.sh` for it.
     pub fn kafka_acls_options(&self) -> String {
         match self {
-            Resource::Topic(name) => format!("--topic {}", shell_quote(name)),
-            Resource::Group(name) => format!("--group {}", shell_quote(name)),
-            Resource::Cluster => "--cluster".to_owned(),
-            Resource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
+            ProtectedResource::Topic(name) => format!("--topic {}", shell_quote(name)),
+            ProtectedResource::Group(name) => format!("--group {}", shell_quote(name)),
+            ProtectedResource::Cluster => "--cluster".to_owned(),
+            ProtectedResource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
         }
     }
 
     fn name(&self) -> &str {
         match self {
-            Resource::Topic(name) | Resource::Group(name) | Resource::TransactionalId(name) => name,
-            Resource::Cluster => "",
+            ProtectedResource::Topic(name)
+            | ProtectedResource::Group(name)
+            | ProtectedResource::TransactionalId(name) => name,
+            ProtectedResource::Cluster => "",
         }
     }
 
     /// Kafka's error code for a missing right on it.
     pub fn authorization_error(&self) -> ErrorCode {
         match self {
-            Resource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
-            Resource::Group(_) => ErrorCode::GroupAuthorizationFailed,
-            Resource::Cluster => ErrorCode::ClusterAuthorizationFailed,
-            Resource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+            ProtectedResource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
+            ProtectedResource::Group(_) => ErrorCode::GroupAuthorizationFailed,
+            ProtectedResource::Cluster => ErrorCode::ClusterAuthorizationFailed,
+            ProtectedResource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         }
     }
 }
@@ -85,47 +87,50 @@ pub fn is_authorization_error(error: ErrorCode) -> bool {
     )
 }
 
-/// A right: an operation on something.
+/// A permission that a request needs: an operation on a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AccessRight {
+pub struct RequiredAcl {
     /// The operation, as Kafka's tools call it.
     pub operation: &'static str,
-    pub resource: Resource,
+    pub resource: ProtectedResource,
 }
 
-impl AccessRight {
-    pub fn new(operation: &'static str, resource: Resource) -> AccessRight {
-        AccessRight { operation, resource }
+impl RequiredAcl {
+    pub fn new(operation: &'static str, resource: ProtectedResource) -> RequiredAcl {
+        RequiredAcl { operation, resource }
     }
 
-    pub fn to_write(topic: &str) -> AccessRight {
-        AccessRight::new("Write", Resource::Topic(topic.to_owned()))
+    pub fn topic_write(topic: &str) -> RequiredAcl {
+        RequiredAcl::new("Write", ProtectedResource::Topic(topic.to_owned()))
     }
 
-    pub fn to_read(topic: &str) -> AccessRight {
-        AccessRight::new("Read", Resource::Topic(topic.to_owned()))
+    pub fn topic_read(topic: &str) -> RequiredAcl {
+        RequiredAcl::new("Read", ProtectedResource::Topic(topic.to_owned()))
     }
 
     /// The right to read as a member of a group.
-    pub fn to_join(group: &str) -> AccessRight {
-        AccessRight::new("Read", Resource::Group(group.to_owned()))
+    pub fn group_read(group: &str) -> RequiredAcl {
+        RequiredAcl::new("Read", ProtectedResource::Group(group.to_owned()))
     }
 }
 
-impl fmt::Display for AccessRight {
+impl fmt::Display for RequiredAcl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} on {}", self.operation, self.resource)
     }
 }
 
-pub fn required_rights(request: &Request) -> Vec<AccessRight> {
-    let topic =
-        |operation: &'static str| move |name: &str| AccessRight::new(operation, Resource::Topic(name.to_owned()));
-    let group =
-        |operation: &'static str, name: &str| vec![AccessRight::new(operation, Resource::Group(name.to_owned()))];
-    let cluster = |operation: &'static str| vec![AccessRight::new(operation, Resource::Cluster)];
-    let id =
-        |operation: &'static str, name: &str| AccessRight::new(operation, Resource::TransactionalId(name.to_owned()));
+pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
+    let topic = |operation: &'static str| {
+        move |name: &str| RequiredAcl::new(operation, ProtectedResource::Topic(name.to_owned()))
+    };
+    let group = |operation: &'static str, name: &str| {
+        vec![RequiredAcl::new(operation, ProtectedResource::Group(name.to_owned()))]
+    };
+    let cluster = |operation: &'static str| vec![RequiredAcl::new(operation, ProtectedResource::Cluster)];
+    let id = |operation: &'static str, name: &str| {
+        RequiredAcl::new(operation, ProtectedResource::TransactionalId(name.to_owned()))
+    };
     match request {
         Request::Metadata(body) => {
             let names = body.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
@@ -143,11 +148,11 @@ pub fn required_rights(request: &Request) -> Vec<AccessRight> {
         Request::DescribeProducers(body) => body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect(),
         Request::DescribeConfigs(body) => {
             let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
-            resources.map(|resource| AccessRight::new("DescribeConfigs", resource)).collect()
+            resources.map(|resource| RequiredAcl::new("DescribeConfigs", resource)).collect()
         }
         Request::IncrementalAlterConfigs(body) => {
             let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
-            resources.map(|resource| AccessRight::new("AlterConfigs", resource)).collect()
+            resources.map(|resource| RequiredAcl::new("AlterConfigs", resource)).collect()
         }
         Request::DescribeGroups(body) => body.groups.iter().flat_map(|name| group("Describe", name)).collect(),
         Request::ConsumerGroupDescribe(body) => {
@@ -174,7 +179,7 @@ pub fn required_rights(request: &Request) -> Vec<AccessRight> {
         Request::FindCoordinator(body) => {
             let keys = body.coordinator_keys.iter();
             let right = |name: &kafka_protocol::protocol::StrBytes| match body.key_type {
-                0 => AccessRight::new("Describe", Resource::Group(name.to_string())),
+                0 => RequiredAcl::new("Describe", ProtectedResource::Group(name.to_string())),
                 _ => id("Describe", name),
             };
             keys.map(right).collect()
@@ -210,20 +215,20 @@ fn cluster_operation(request: &Request) -> Option<&'static str> {
 }
 
 /// The resource of settings, by Kafka's number for its type.
-fn config_resource(kind: i8, name: &str) -> Resource {
+fn config_resource(kind: i8, name: &str) -> ProtectedResource {
     match kind {
-        super::configs::TOPIC => Resource::Topic(name.to_owned()),
-        super::configs::GROUP => Resource::Group(name.to_owned()),
-        _ => Resource::Cluster,
+        super::configs::TOPIC => ProtectedResource::Topic(name.to_owned()),
+        super::configs::GROUP => ProtectedResource::Group(name.to_owned()),
+        _ => ProtectedResource::Cluster,
     }
 }
 
 /// The missing right behind an error. If a request needs several, it is the one whose resource `message` name.
-pub fn denied_right(request: &Request, error: ErrorCode, message: &str) -> Option<AccessRight> {
-    let candidates = required_rights(request).into_iter().filter(|right| right.resource.authorization_error() == error);
+pub fn denied_acl(request: &Request, error: ErrorCode, message: &str) -> Option<RequiredAcl> {
+    let candidates = required_acls(request).into_iter().filter(|right| right.resource.authorization_error() == error);
     let named =
-        |right: &AccessRight| if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 };
-    let mut best: Option<AccessRight> = None;
+        |right: &RequiredAcl| if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 };
+    let mut best: Option<RequiredAcl> = None;
     for right in candidates {
         if best.as_ref().is_none_or(|best| named(&right) > named(best)) {
             best = Some(right);
@@ -238,12 +243,12 @@ pub fn mentions_denial(message: &str) -> bool {
 }
 
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
-pub fn first_missing_right(rights: Vec<AccessRight>, transport: &mut dyn Transport) -> Option<AccessRight> {
+pub fn first_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
-    let Request::Metadata(request) = MetadataCache::request(Some(&names), false) else { return None };
+    let Request::Metadata(request) = MetadataCache::build_request(Some(&names), false) else { return None };
     let request = Request::Metadata(request.with_include_topic_authorized_operations(true));
     let Ok(Response::Metadata(response)) = transport.send(RequestTarget::Any, request) else { return None };
-    let may = |right: &AccessRight| {
+    let may = |right: &RequiredAcl| {
         let is_it = |name: &str| name == right.resource.name();
         let topic = response.topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
         let bit = match right.operation {

@@ -4,8 +4,8 @@
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
 //! together.
 
-use super::statement::{error_message, quote_identifier};
-use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
+use super::statement::{quote_identifier, sqlite_message};
+use super::{QueryError, SqlContext, csv_table, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::{Connection, Error};
@@ -20,20 +20,20 @@ const TYPO_SIMILARITY_MIN: f64 = 0.75;
 const NO_SUCH_TABLE: &str = "no such table: ";
 
 /// Resolves the table names of a query, and creates the tables on first use.
-pub(super) struct Catalogue {
-    remote: TcpTransport,
-    shared: Arc<SessionShared>,
+pub(super) struct TableCatalog {
+    transport: TcpTransport,
+    shared: Arc<SqlContext>,
     /// Topics of the cluster, once they were requested.
     topics: Option<BTreeMap<String, TopicInfo>>,
     /// Topics that are tables by now.
     tables: BTreeSet<String>,
-    /// A statement has run since their ends were requested.
+    /// Whether a statement has run since the end offsets were requested.
     is_stale: bool,
 }
 
-impl Catalogue {
-    pub fn new(remote: TcpTransport, shared: Arc<SessionShared>) -> Catalogue {
-        Catalogue { remote, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
+impl TableCatalog {
+    pub fn new(transport: TcpTransport, shared: Arc<SqlContext>) -> TableCatalog {
+        TableCatalog { transport, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
     }
 
     /// The topics of the cluster.
@@ -42,7 +42,8 @@ impl Catalogue {
     /// If no broker returns them.
     pub fn topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
         if self.topics.is_none() {
-            self.topics = Some(topic_copy::describe_cluster(&mut self.remote).map_err(QueryError::Unreachable)?.topics);
+            self.topics =
+                Some(topic_copy::describe_cluster(&mut self.transport).map_err(QueryError::Unreachable)?.topics);
         }
         Ok(self.topics.as_ref().expect("just asked"))
     }
@@ -53,8 +54,8 @@ impl Catalogue {
     }
 
     /// The connection for requests.
-    pub fn remote(&mut self) -> &mut TcpTransport {
-        &mut self.remote
+    pub fn transport(&mut self) -> &mut TcpTransport {
+        &mut self.transport
     }
 
     /// Adds the missing table of a statement that could not be prepared. Any other error is returned.
@@ -62,9 +63,9 @@ impl Catalogue {
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
     pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
-        let message = error_message(error);
+        let message = sqlite_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
-            return Err(self.add_hint(sql, message.clone()).into());
+            return Err(self.add_quoting_hint(sql, message.clone()).into());
         };
         if system_tables::is_system_table(name) {
             self.topics()?;
@@ -75,12 +76,12 @@ impl Catalogue {
             return self.add_topic(db, sql, name);
         }
         if is_file {
-            return csv_table::load(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
+            return csv_table::load_csv(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
         }
         let known = self.topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
         let nearest =
             known.map(|known| (strsim::jaro_winkler(name, &known), known)).max_by(|(a, _), (b, _)| a.total_cmp(b));
-        let nearest = nearest.filter(|(likeness, _)| *likeness > TYPO_SIMILARITY_MIN);
+        let nearest = nearest.filter(|(similarity, _)| *similarity > TYPO_SIMILARITY_MIN);
         let hint = nearest.map(|(_, nearest)| format!(": did you mean {nearest}?")).unwrap_or_default();
         let kind = if name.ends_with(".csv") || name.ends_with(".tsv") { "file" } else { "topic" };
         Err(format!("there is no {kind} {name}{hint}").into())
@@ -113,9 +114,9 @@ impl Catalogue {
     }
 
     fn fetch_offsets(&mut self, names: &[String]) -> Result<(), String> {
-        let first = topic_copy::list_offsets(names, OffsetSpec::Earliest, &mut self.remote)?;
-        let ends = topic_copy::list_offsets(names, OffsetSpec::LastStable, &mut self.remote)?;
-        self.shared.set_ends(ends.into_iter().map(|(at, end)| {
+        let first = topic_copy::list_offsets(names, OffsetSpec::Earliest, &mut self.transport)?;
+        let ends = topic_copy::list_offsets(names, OffsetSpec::LastStable, &mut self.transport)?;
+        self.shared.set_offset_bounds(ends.into_iter().map(|(at, end)| {
             let first = first.get(&at).copied().unwrap_or(0);
             (at, (first, end))
         }));
@@ -133,11 +134,11 @@ impl Catalogue {
     }
 
     /// An error, with the topic whose name has to be quoted, if there is one.
-    fn add_hint(&mut self, sql: &str, message: String) -> String {
+    fn add_quoting_hint(&mut self, sql: &str, message: String) -> String {
         let is_plain = |name: &str| name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
         let is_bare = |name: &&String| {
-            let mut places = sql.match_indices(name.as_str());
-            !is_plain(name) && places.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
+            let mut positions = sql.match_indices(name.as_str());
+            !is_plain(name) && positions.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
         };
         let longest = self.topics().ok().and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
         match longest {

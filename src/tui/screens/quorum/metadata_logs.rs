@@ -4,11 +4,11 @@
 //! no colour where it has no records.
 
 use crate::glyphs;
-use crate::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::numbers::{format_offset, plural};
+use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
+use crate::numbers::{format_offset, pluralize};
 use crate::pen::{Pen, styled, width};
 use crate::theme::{ColorRole, Theme};
-use kafkarium_observer::view::{QuorumReach, QuorumReplica, QuorumState, QuorumView};
+use kafkarium_observer::view::{QuorumMemberView, QuorumReachability, QuorumState, QuorumView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -21,7 +21,7 @@ const NAME_CELLS: u16 = 12;
 
 /// The height and number of the lanes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LaneShape {
+pub(super) struct LogRowLayout {
     /// Rows of a voter's lane; an observer's has one.
     pub(super) rows: u16,
     /// Empty rows below each voter's lane.
@@ -31,7 +31,7 @@ pub(super) struct LaneShape {
 
 /// The visible offsets, and their position.
 #[derive(Debug, Clone, Copy)]
-struct LogAxis {
+struct MetadataLogAxis {
     x: u16,
     /// Columns for records; one more is for the high watermark.
     cells: u16,
@@ -40,12 +40,13 @@ struct LogAxis {
     committed: i64,
 }
 
-impl LogAxis {
-    fn new(quorum: &QuorumView, x: u16, cells: u16) -> LogAxis {
+impl MetadataLogAxis {
+    fn new(quorum: &QuorumView, x: u16, cells: u16) -> MetadataLogAxis {
         let known = || quorum.replicas.iter().filter(|replica| replica.state != QuorumState::Unknown);
         let end = known().map(|replica| replica.log_end).max().unwrap_or(0);
-        let alive = known().filter(|replica| matches!(replica.reach, QuorumReach::Majority | QuorumReach::Minority));
-        let shared = |replica: &QuorumReplica| replica.cut_at.unwrap_or(replica.log_end).min(replica.log_end);
+        let alive = known()
+            .filter(|replica| matches!(replica.reach, QuorumReachability::Majority | QuorumReachability::Minority));
+        let shared = |replica: &QuorumMemberView| replica.cut_at.unwrap_or(replica.log_end).min(replica.log_end);
         let worst = alive.map(|replica| end - shared(replica)).max().unwrap_or(0);
         let span = SPANS.into_iter().find(|span| worst * 4 <= span * 3).unwrap_or(SPANS[SPANS.len() - 1]);
         let count = span.min(end).max(1);
@@ -56,7 +57,7 @@ impl LogAxis {
         } else {
             cells.max(1)
         };
-        LogAxis { x, cells, first: end - count, count, committed: quorum.committed }
+        MetadataLogAxis { x, cells, first: end - count, count, committed: quorum.committed }
     }
 
     /// The offset in a column.
@@ -83,7 +84,7 @@ impl LogAxis {
 
 /// The content of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LogCell {
+enum MetadataLogCell {
     /// A record that a majority has.
     Committed(i32),
     /// A record that is not committed.
@@ -98,40 +99,40 @@ enum LogCell {
     UnknownEpoch,
 }
 
-fn classify_offset(replica: &QuorumReplica, offset: i64, committed: i64) -> LogCell {
+fn classify_offset(replica: &QuorumMemberView, offset: i64, committed: i64) -> MetadataLogCell {
     if offset < replica.log_start {
-        LogCell::InSnapshot
+        MetadataLogCell::InSnapshot
     } else if offset >= replica.log_end {
-        LogCell::Missing
+        MetadataLogCell::Missing
     } else if replica.cut_at.is_some_and(|at| offset >= at) {
-        LogCell::Divergent
+        MetadataLogCell::Divergent
     } else {
         match replica.epoch_at(offset) {
-            None => LogCell::UnknownEpoch,
-            Some(epoch) if offset < committed => LogCell::Committed(epoch),
-            Some(epoch) => LogCell::Uncommitted(epoch),
+            None => MetadataLogCell::UnknownEpoch,
+            Some(epoch) if offset < committed => MetadataLogCell::Committed(epoch),
+            Some(epoch) => MetadataLogCell::Uncommitted(epoch),
         }
     }
 }
 
 /// Draws the logs below a rule.
-pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: LaneShape, frame: FrameLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: LogRowLayout, frame: ScreenLayout) {
     let theme = pen.theme;
     let note_cells = match frame.width {
-        WidthClass::Narrow => 15,
-        WidthClass::Medium => 18,
-        WidthClass::Full | WidthClass::Wide => 22,
+        WidthBreakpoint::Narrow => 15,
+        WidthBreakpoint::Medium => 18,
+        WidthBreakpoint::Full | WidthBreakpoint::Wide => 22,
     };
-    let bordered = frame.height > HeightClass::Short;
+    let bordered = frame.height > HeightBreakpoint::Short;
     let x = area.x + NAME_CELLS;
     let cells = area.width.saturating_sub(NAME_CELLS + note_cells + 2).max(8);
-    let axis = LogAxis::new(quorum, x, cells);
-    let newest = format!("newest {}, coloured by epoch", plural(axis.count.unsigned_abs(), "record"));
+    let axis = MetadataLogAxis::new(quorum, x, cells);
+    let newest = format!("newest {}, coloured by epoch", pluralize(axis.count.unsigned_abs(), "record"));
     let rule = "a vote goes only to a log at least as complete";
     let long = format!("{newest}   {rule}");
-    let facts = if width(&long) + 20 <= area.width { long } else { newest };
-    let facts = [styled(facts, theme.fg(ColorRole::Dim))];
-    pen.draw_heading(area, area.y, "Metadata log", &facts);
+    let details = if width(&long) + 20 <= area.width { long } else { newest };
+    let details = [styled(details, theme.fg(ColorRole::Dim))];
+    pen.draw_heading(area, area.y, "Metadata log", &details);
     let mut y = area.y + 1;
     if bordered || area.height as usize > shape.lanes + 1 {
         draw_ruler(pen, axis, y);
@@ -140,7 +141,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: La
     let top = y;
     for replica in quorum.replicas.iter().take(shape.lanes) {
         let (rows, gap) = if replica.is_voter { (shape.rows, shape.gap) } else { (1, 0) };
-        draw_lane(pen, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
+        draw_replica_log(pen, quorum, replica, axis, Rect { y, height: rows, ..area }, note_cells);
         y += rows + gap;
     }
     for row in top..y {
@@ -152,7 +153,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: La
 }
 
 /// `committed up to 4,415`, and the observers without a lane.
-fn draw_committed_label(pen: &mut Pen<'_>, quorum: &QuorumView, axis: LogAxis, area: Rect, shape: LaneShape) {
+fn draw_committed_label(
+    pen: &mut Pen<'_>,
+    quorum: &QuorumView,
+    axis: MetadataLogAxis,
+    area: Rect,
+    shape: LogRowLayout,
+) {
     let theme = pen.theme;
     let text = format!("committed up to {}", format_offset(quorum.committed));
     let x = (axis.watermark_column() + 2).min(area.right().saturating_sub(width(&text)));
@@ -160,17 +167,17 @@ fn draw_committed_label(pen: &mut Pen<'_>, quorum: &QuorumView, axis: LogAxis, a
     // At the end of the axis there is more room at the left of the line.
     let x = if x <= axis.watermark_column() { axis.watermark_column().saturating_sub(width(&text) + 1) } else { x };
     pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
-    let hidden: Vec<&QuorumReplica> = quorum.replicas.iter().skip(shape.lanes).collect();
+    let hidden: Vec<&QuorumMemberView> = quorum.replicas.iter().skip(shape.lanes).collect();
     if !hidden.is_empty() {
         let behind = hidden.iter().filter_map(|replica| replica.behind).max().unwrap_or(0);
-        let observers = plural(hidden.len() as u64, "observer");
-        let text = format!("and {observers}, with a lag of at most {}", plural(behind, "record"));
+        let observers = pluralize(hidden.len() as u64, "observer");
+        let text = format!("and {observers}, with a lag of at most {}", pluralize(behind, "record"));
         pen.text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Offsets at round distances.
-fn draw_ruler(pen: &mut Pen<'_>, axis: LogAxis, y: u16) {
+fn draw_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
     const STEPS: [i64; 12] = [1, 2, 4, 5, 10, 20, 25, 50, 100, 250, 1_000, 5_000];
     let fits = |step: &i64| step * i64::from(axis.cells) / axis.count >= 10;
     let step = STEPS.into_iter().find(fits).unwrap_or(5_000);
@@ -188,23 +195,23 @@ fn draw_ruler(pen: &mut Pen<'_>, axis: LogAxis, y: u16) {
 }
 
 /// The colour of an epoch for a symbol.
-fn epoch_tint(theme: &Theme, epoch: i32) -> Style {
-    match theme.epoch(epoch).bg {
+fn epoch_style(theme: &Theme, epoch: i32) -> Style {
+    match theme.epoch_style(epoch).bg {
         Some(colour) => Style::new().fg(colour),
         None => theme.fg(ColorRole::Text),
     }
 }
 
-fn draw_lane(
+fn draw_replica_log(
     pen: &mut Pen<'_>,
     quorum: &QuorumView,
-    replica: &QuorumReplica,
-    axis: LogAxis,
+    replica: &QuorumMemberView,
+    axis: MetadataLogAxis,
     lane: Rect,
     note_cells: u16,
 ) {
     let theme = pen.theme;
-    let (glyph, role, _) = replica_mark(replica);
+    let (glyph, role, _) = replica_glyph(replica);
     let name_role = if replica.is_voter { role } else { ColorRole::Dim };
     let name = format!("{glyph} broker {}", replica.broker);
     pen.text(lane.x, lane.y, NAME_CELLS - 1, &name, theme.bold(name_role));
@@ -219,31 +226,31 @@ fn draw_lane(
     }
 }
 
-fn draw_records(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: Rect) {
+fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
     let theme = pen.theme;
     let separates = axis.cells_per_record() >= SEPARATED_CELLS;
-    let mut before: Option<(i64, LogCell)> = None;
+    let mut before: Option<(i64, MetadataLogCell)> = None;
     for index in 0..axis.cells {
         let at = axis.offset_at(index);
         let cell = classify_offset(replica, at, axis.committed);
         let x = axis.x + index + u16::from(at >= axis.committed);
         let begins = before.is_some_and(|(other, _)| other != at);
         let (symbol, style) = match cell {
-            LogCell::Committed(epoch) => match theme.epoch(epoch).bg {
-                Some(_) if begins && separates => ("▏", theme.epoch(epoch)),
-                Some(_) => (" ", theme.epoch(epoch)),
+            MetadataLogCell::Committed(epoch) => match theme.epoch_style(epoch).bg {
+                Some(_) if begins && separates => ("▏", theme.epoch_style(epoch)),
+                Some(_) => (" ", theme.epoch_style(epoch)),
                 None if begins && separates => ("▏", theme.fg(ColorRole::Text)),
                 None if epoch % 2 == 0 => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
                 None => (glyphs::COMMITTED, theme.fg(ColorRole::Text)),
             },
-            LogCell::Uncommitted(epoch) => (glyphs::ABOVE_HW, epoch_tint(theme, epoch)),
-            LogCell::Divergent => (glyphs::CUT, theme.fg(ColorRole::Dead)),
-            LogCell::Missing => (glyphs::MISSING, theme.fg(ColorRole::Faint)),
-            LogCell::InSnapshot => (" ", theme.fg(ColorRole::Faint)),
-            LogCell::UnknownEpoch => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
+            MetadataLogCell::Uncommitted(epoch) => (glyphs::ABOVE_HW, epoch_style(theme, epoch)),
+            MetadataLogCell::Divergent => (glyphs::CUT, theme.fg(ColorRole::Dead)),
+            MetadataLogCell::Missing => (glyphs::MISSING, theme.fg(ColorRole::Faint)),
+            MetadataLogCell::InSnapshot => (" ", theme.fg(ColorRole::Faint)),
+            MetadataLogCell::UnknownEpoch => (glyphs::COMMITTED, theme.fg(ColorRole::Faint)),
         };
         // Uncommitted and missing records are at the bottom of a tall lane.
-        let is_low = matches!(cell, LogCell::Uncommitted(_) | LogCell::Missing);
+        let is_low = matches!(cell, MetadataLogCell::Uncommitted(_) | MetadataLogCell::Missing);
         for row in lane.rows().skip(if is_low { usize::from(lane.height) - 1 } else { 0 }) {
             pen.text(x, row.y, 1, symbol, style);
         }
@@ -253,7 +260,7 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane:
 }
 
 /// The epoch at its first records, and the part that is only in a snapshot.
-fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: Rect) {
+fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
     let theme = pen.theme;
     let end = axis.first + axis.count;
     for (index, (epoch, first)) in replica.epochs.iter().enumerate() {
@@ -268,8 +275,8 @@ fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: 
         let short = format!("e{epoch}");
         let text = if width(&long) < cells { long } else { short };
         if width(&text) < cells {
-            let style = match theme.epoch(*epoch).bg {
-                Some(_) => theme.epoch(*epoch),
+            let style = match theme.epoch_style(*epoch).bg {
+                Some(_) => theme.epoch_style(*epoch),
                 None => theme.bold(ColorRole::Text),
             };
             pen.text(axis.column(from) + 1, lane.y, cells, &text, style);
@@ -288,8 +295,8 @@ fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumReplica, axis: LogAxis, lane: 
 }
 
 /// Whether it can win an election: a voter votes only for a log that is at least as complete as its own (Raft §5.4.1).
-fn electability(replica: &QuorumReplica, quorum: &QuorumView) -> (String, ColorRole) {
-    let length = |replica: &QuorumReplica| (replica.epochs.last().map_or(0, |(epoch, _)| *epoch), replica.log_end);
+fn election_eligibility(replica: &QuorumMemberView, quorum: &QuorumView) -> (String, ColorRole) {
+    let length = |replica: &QuorumMemberView| (replica.epochs.last().map_or(0, |(epoch, _)| *epoch), replica.log_end);
     let voters = quorum.replicas.iter().filter(|other| other.is_voter);
     let may_vote = voters.filter(|other| length(other) <= length(replica)).count();
     if may_vote >= quorum.needed {
@@ -300,22 +307,22 @@ fn electability(replica: &QuorumReplica, quorum: &QuorumView) -> (String, ColorR
 }
 
 /// The notes on a log, the most important first.
-fn replica_notes(replica: &QuorumReplica, quorum: &QuorumView, role: ColorRole) -> Vec<(String, ColorRole)> {
+fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRole) -> Vec<(String, ColorRole)> {
     let mut notes = Vec::new();
     match replica.reach {
-        QuorumReach::Down => notes.push(("down".to_owned(), ColorRole::Dead)),
-        QuorumReach::Suspended => notes.push(("suspended".to_owned(), ColorRole::Lag)),
-        QuorumReach::Majority | QuorumReach::Minority => {}
+        QuorumReachability::Down => notes.push(("down".to_owned(), ColorRole::Dead)),
+        QuorumReachability::Suspended => notes.push(("suspended".to_owned(), ColorRole::Lag)),
+        QuorumReachability::Majority | QuorumReachability::Minority => {}
     }
     if let Some(at) = replica.cut_at.filter(|at| *at < replica.log_end) {
         let records = u64::try_from(replica.log_end - at).unwrap_or(0);
         notes.push((format!("{records} to cut"), ColorRole::Dead));
     }
-    let open = replica.uncommitted(quorum.committed);
+    let open = replica.uncommitted_records(quorum.committed);
     if open > 0 && replica.cut_at.is_none() {
         notes.push((format!("{open} not committed"), if role == ColorRole::Sync { ColorRole::Dim } else { role }));
     }
-    if replica.reach == QuorumReach::Minority {
+    if replica.reach == QuorumReachability::Minority {
         let text = if replica.cut_from.is_empty() { "too few run" } else { "reaches too few" };
         notes.push((text.to_owned(), ColorRole::Dead));
     }
@@ -323,7 +330,9 @@ fn replica_notes(replica: &QuorumReplica, quorum: &QuorumView, role: ColorRole) 
         Some(0) if replica.state == QuorumState::Leader => notes.push(("leads".to_owned(), ColorRole::Dim)),
         Some(0) => notes.push(("lag 0".to_owned(), ColorRole::Dim)),
         Some(behind) => notes.push((format!("lag {behind}"), ColorRole::Lag)),
-        None if replica.is_voter && replica.reach != QuorumReach::Down => notes.push(electability(replica, quorum)),
+        None if replica.is_voter && replica.reach != QuorumReachability::Down => {
+            notes.push(election_eligibility(replica, quorum))
+        }
         None => {}
     }
     if let Some(end) = replica.snapshot_end {
@@ -333,13 +342,13 @@ fn replica_notes(replica: &QuorumReplica, quorum: &QuorumView, role: ColorRole) 
 }
 
 /// The symbol, role and word of a broker.
-pub(super) fn replica_mark(replica: &QuorumReplica) -> (&'static str, ColorRole, &'static str) {
+pub(super) fn replica_glyph(replica: &QuorumMemberView) -> (&'static str, ColorRole, &'static str) {
     match (replica.reach, replica.state) {
-        (QuorumReach::Down, _) => (glyphs::DEAD, ColorRole::Dead, "down"),
-        (QuorumReach::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
+        (QuorumReachability::Down, _) => (glyphs::DEAD, ColorRole::Dead, "down"),
+        (QuorumReachability::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
         (_, QuorumState::Unknown) => (glyphs::STARTING, ColorRole::Lag, "starting"),
-        (QuorumReach::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
-        (QuorumReach::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
+        (QuorumReachability::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
+        (QuorumReachability::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
         (_, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
         (_, QuorumState::Candidate) => (glyphs::VOTER, ColorRole::Lead, "candidate"),
         (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "asks first"),

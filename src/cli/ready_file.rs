@@ -98,6 +98,6 @@ mod tests {
     #[test]
     fn a_missing_folder_is_reported_before_anything_starts() {
         let failure = ReadyFile::prepare(Path::new("/nowhere/ready")).expect_err("no such folder");
-        assert_eq!(failure.exit, ExitStatus::Io);
+        assert_eq!(failure.status, ExitStatus::Io);
     }
 }

@@ -6,13 +6,13 @@
 //!
 //! Not here: the processing of a record.
 
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{MemberEvent, MemberOptions, OffsetAndEpoch};
+use kafkarium_client::member::{MemberOptions, MembershipEvent, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{GroupOffsets, TransactionOptions, TransactionOutcome, TransactionalProducer};
-use kafkarium_net::ClientDriver;
+use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
+use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
@@ -37,7 +37,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The group membership and the offsets of the open transaction.
 #[derive(Debug)]
-struct OpenTransaction {
+struct TransactionAttempt {
     member: String,
     generation: i32,
     positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
@@ -46,7 +46,7 @@ struct OpenTransaction {
 
 /// The outcome of one poll.
 #[derive(Debug, PartialEq, Eq)]
-pub enum PollOutcome {
+pub enum ProcessorPollResult {
     Continue,
     /// A transaction with this many records of the stream is committed.
     Committed(usize),
@@ -57,26 +57,26 @@ pub enum PollOutcome {
 /// A group consumer with the transactional producer that writes its results.
 pub struct TransactionalProcessor {
     group: String,
-    source: ClientDriver<GroupConsumer>,
-    target: ClientDriver<TransactionalProducer>,
+    source: TcpDriver<GroupConsumer>,
+    target: TcpDriver<TransactionalProducer>,
     /// Read, and not processed yet.
     waiting: VecDeque<ConsumerRecord>,
     waiting_bytes: usize,
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
-    attempt: Option<OpenTransaction>,
-    /// Partitions of it were given up since it began.
+    attempt: Option<TransactionAttempt>,
+    /// Whether partitions of the open transaction were revoked since it began.
     has_lost_partitions: bool,
 }
 
-fn record_size(read: &ConsumerRecord) -> usize {
-    let of = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
-    of(&read.record.key) + of(&read.record.value) + 64
+fn record_size(record: &ConsumerRecord) -> usize {
+    let len_of = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
+    len_of(&record.record.key) + len_of(&record.record.value) + 64
 }
 
 /// Whether an event takes a partition away.
-fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
-    matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
+fn is_revoked(event: &MembershipEvent, partition: &TopicPartition) -> bool {
+    matches!(event, MembershipEvent::Revoked(revoked) | MembershipEvent::Lost(revoked) if revoked.contains(partition))
 }
 
 fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
@@ -102,10 +102,10 @@ fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, 
 impl TransactionalProcessor {
     /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
     pub fn open(
-        access: &ConnectionConfig,
+        config: &ConnectionConfig,
         topic: &str,
         group: &str,
-        reset: OffsetReset,
+        reset: OffsetResetStrategy,
         transactional_id: &str,
     ) -> TransactionalProcessor {
         let member = MemberOptions {
@@ -114,8 +114,8 @@ impl TransactionalProcessor {
             auto_commit_interval_ms: None,
             ..MemberOptions::new(group, &[topic.to_owned()])
         };
-        let reading = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
-        let writing = TransactionOptions {
+        let consumer_options = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
+        let producer_options = TxnProducerOptions {
             transactional_id: transactional_id.to_owned(),
             transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
             request_timeout_ms: 10_000,
@@ -123,8 +123,11 @@ impl TransactionalProcessor {
         };
         TransactionalProcessor {
             group: group.to_owned(),
-            source: ClientDriver::open(GroupConsumer::new(member, reading), access.clone()),
-            target: ClientDriver::open(TransactionalProducer::new(writing).with_transactions_v1(), access.clone()),
+            source: TcpDriver::open(GroupConsumer::new(member, consumer_options), config.clone()),
+            target: TcpDriver::open(
+                TransactionalProducer::new(producer_options).with_transactions_v1(),
+                config.clone(),
+            ),
             waiting: VecDeque::new(),
             waiting_bytes: 0,
             batch: Vec::new(),
@@ -137,16 +140,16 @@ impl TransactionalProcessor {
     ///
     /// # Errors
     /// A permanent error.
-    pub async fn poll(&mut self) -> Result<PollOutcome, String> {
-        let is_busy = self.target.client.is_busy();
+    pub async fn poll(&mut self) -> Result<ProcessorPollResult, String> {
+        let in_transaction = self.target.client.has_transaction();
         self.source.client.set_paused(self.waiting_bytes > READ_AHEAD_BYTES);
         tokio::select! {
             () = self.source.step(POLL_TIMEOUT) => {}
-            () = self.target.step(POLL_TIMEOUT), if is_busy => {}
+            () = self.target.step(POLL_TIMEOUT), if in_transaction => {}
         }
         let events = self.source.client.take_events();
         if self.handle_rebalance(&events) {
-            return Ok(PollOutcome::Restart(
+            return Ok(ProcessorPollResult::Restart(
                 "partitions came back while what was made of them was under way".to_owned(),
             ));
         }
@@ -164,17 +167,17 @@ impl TransactionalProcessor {
 
     /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
     /// whose records are in it: that would still be committed although it reads them again. In any other generation the coordinator refuses it.
-    fn handle_rebalance(&mut self, events: &[MemberEvent]) -> bool {
+    fn handle_rebalance(&mut self, events: &[MembershipEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
             self.waiting.retain(|read| !is_revoked(event, &read.partition));
-            match self.attempt.as_ref().filter(|_| self.target.client.is_busy()) {
+            match self.attempt.as_ref().filter(|_| self.target.client.has_transaction()) {
                 None => self.has_lost_partitions = false,
                 Some(attempt) => {
                     self.has_lost_partitions |= attempt.positions.keys().any(|partition| is_revoked(event, partition));
                     let is_back = match event {
-                        MemberEvent::Joined { generation, .. } => *generation == attempt.generation,
-                        MemberEvent::Assigned(assigned) => {
+                        MembershipEvent::Joined { generation, .. } => *generation == attempt.generation,
+                        MembershipEvent::Assigned(assigned) => {
                             self.source.client.member().generation() == attempt.generation
                                 && assigned.keys().any(|partition| attempt.positions.contains_key(partition))
                         }
@@ -197,30 +200,30 @@ impl TransactionalProcessor {
             return;
         }
         let Some(attempt) = &self.attempt else { return };
-        self.target.client.set_offsets(GroupOffsets {
+        self.target.client.set_offsets(TxnGroupOffsets {
             group: self.group.clone(),
-            member: attempt.member.clone(),
-            instance: None,
+            member_id: attempt.member.clone(),
+            instance_id: None,
             generation: attempt.generation,
             positions: attempt.positions.clone(),
         });
     }
 
-    fn handle_outcome(&mut self) -> Result<PollOutcome, String> {
-        let Some(outcome) = self.target.client.take_outcome() else { return Ok(PollOutcome::Continue) };
+    fn handle_outcome(&mut self) -> Result<ProcessorPollResult, String> {
+        let Some(outcome) = self.target.client.take_outcome() else { return Ok(ProcessorPollResult::Continue) };
         let attempt = self.attempt.take().expect("a transaction was under way");
         match outcome {
             TransactionOutcome::Committed(_) => {
                 let count = self.batch.len();
                 self.batch.clear();
-                Ok(PollOutcome::Committed(count))
+                Ok(ProcessorPollResult::Committed(count))
             }
-            TransactionOutcome::Unknown(error) => Ok(PollOutcome::Restart(error.to_string())),
+            TransactionOutcome::Unknown(error) => Ok(ProcessorPollResult::Restart(error.to_string())),
             TransactionOutcome::Aborted => {
-                match abort_outcome(self.target.client.failure(), attempt.started_at.elapsed()) {
+                match abort_outcome(self.target.client.abort_reason(), attempt.started_at.elapsed()) {
                     TransferOutcome::Failed(reason) => Err(reason),
                     // Records of partitions that it still owns are tried again.
-                    _ => Ok(PollOutcome::Continue),
+                    _ => Ok(ProcessorPollResult::Continue),
                 }
             }
         }
@@ -228,7 +231,7 @@ impl TransactionalProcessor {
 
     /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
     pub(crate) fn next_batch(&mut self) -> &[ConsumerRecord] {
-        if self.target.client.is_busy() || self.source.client.member().valid_generation().is_none() {
+        if self.target.client.has_transaction() || self.source.client.member().valid_generation().is_none() {
             return &[];
         }
         let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
@@ -253,7 +256,7 @@ impl TransactionalProcessor {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
-        self.attempt = Some(OpenTransaction {
+        self.attempt = Some(TransactionAttempt {
             member: member.id().to_owned(),
             generation,
             positions: self.batch.iter().map(next_position).collect(),
@@ -265,8 +268,8 @@ impl TransactionalProcessor {
     }
 
     /// Whether a transaction is under way.
-    pub fn is_busy(&self) -> bool {
-        self.target.client.is_busy()
+    pub fn in_transaction(&self) -> bool {
+        self.target.client.has_transaction()
     }
 
     /// Leaves the group.
@@ -284,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_become_batches_that_a_topic_takes() {
+    fn batches_stay_within_the_size_limit() {
         let record = |partition, record_size| ProducerRecord {
             topic: "t".to_owned(),
             partition: Some(partition),

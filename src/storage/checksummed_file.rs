@@ -34,7 +34,7 @@ const COPIES: usize = 2;
 
 /// A storage backend for redb that verifies a checksum for each block.
 #[derive(Debug)]
-pub struct CheckedFile {
+pub struct ChecksummedFile {
     file: FileBackend,
     path: PathBuf,
     sums_file: DataFile,
@@ -44,22 +44,22 @@ pub struct CheckedFile {
 #[derive(Debug, Default)]
 struct BlockChecksums {
     /// One per block; 0 if it is not known.
-    of_blocks: Vec<u32>,
+    by_block: Vec<u32>,
     /// Pages of checksums that their file does not have yet.
-    changed: BTreeSet<usize>,
+    dirty_pages: BTreeSet<usize>,
     /// They were written and not synced.
     is_unsynced: bool,
     /// The database's first block, and the number of its last copy.
     first_block: Vec<u8>,
-    copy: u64,
+    copy_number: u64,
 }
 
-impl CheckedFile {
+impl ChecksummedFile {
     /// Opens or creates a database's file and its checksums. Restores the first block from its copy if it is neither of the last two written.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn open(path: &Path) -> io::Result<CheckedFile> {
+    pub fn open(path: &Path) -> io::Result<ChecksummedFile> {
         let (file, sums_file) = (DataFile::open_or_create(path)?, DataFile::open_or_create(&checksums_path(path))?);
         let length = file.as_file().metadata()?.len();
         let is_new = length == 0;
@@ -67,9 +67,9 @@ impl CheckedFile {
         if is_new {
             sums_file.set_len(0)?;
         }
-        sums.of_blocks.resize(block_of(length), 0);
+        sums.by_block.resize(block_index(length), 0);
         let file = FileBackend::new(file.as_file().try_clone()?).map_err(io::Error::other)?;
-        Ok(CheckedFile { file, path: path.to_owned(), sums_file, sums: Mutex::new(sums) })
+        Ok(ChecksummedFile { file, path: path.to_owned(), sums_file, sums: Mutex::new(sums) })
     }
 }
 
@@ -82,7 +82,8 @@ impl BlockChecksums {
     fn read(sums_file: &DataFile, file: &DataFile) -> io::Result<BlockChecksums> {
         let bytes = read_all(sums_file.as_file())?;
         let mut sums = BlockChecksums::default();
-        let mut copies: Vec<(u64, &[u8])> = bytes.chunks(BLOCK_BYTES).take(COPIES).filter_map(parse_copy).collect();
+        let mut copies: Vec<(u64, &[u8])> =
+            bytes.chunks(BLOCK_BYTES).take(COPIES).filter_map(parse_first_block_copy).collect();
         copies.sort_unstable();
         if let Some((copy, newest)) = copies.last() {
             let mut found = vec![0; newest.len()];
@@ -91,35 +92,34 @@ impl BlockChecksums {
             if !copies.iter().any(|(_, known)| found.starts_with(known)) {
                 file.write_all_at(newest, 0)?;
             }
-            (sums.copy, sums.first_block) = (*copy, newest.to_vec());
+            (sums.copy_number, sums.first_block) = (*copy, newest.to_vec());
         }
         for page in bytes.chunks_exact(BLOCK_BYTES).skip(COPIES) {
             let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
             let is_intact = crc32c::crc32c(values).to_le_bytes() == own;
             let value = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
-            sums.of_blocks.extend(values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }));
+            sums.by_block.extend(values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }));
         }
         Ok(sums)
     }
 
     fn set(&mut self, offset: u64, data: &[u8]) {
-        let first = block_of(offset);
-        if self.of_blocks.len() < first + data.len().div_ceil(BLOCK_BYTES) {
-            self.of_blocks.resize(first + data.len().div_ceil(BLOCK_BYTES), 0);
+        let first = block_index(offset);
+        if self.by_block.len() < first + data.len().div_ceil(BLOCK_BYTES) {
+            self.by_block.resize(first + data.len().div_ceil(BLOCK_BYTES), 0);
         }
         let is_aligned = offset.is_multiple_of(BLOCK_BYTES as u64);
         for (n, block) in data.chunks(BLOCK_BYTES).enumerate() {
             // Only the first block is ever written in part.
-            self.of_blocks[first + n] =
-                if is_aligned && block.len() == BLOCK_BYTES { block_checksum(block) } else { 0 };
-            self.changed.insert((first + n) / SUMS_PER_PAGE);
+            self.by_block[first + n] = if is_aligned && block.len() == BLOCK_BYTES { block_checksum(block) } else { 0 };
+            self.dirty_pages.insert((first + n) / SUMS_PER_PAGE);
         }
     }
 
     /// Writes the checksums that their file does not have.
     fn write(&mut self, to: &DataFile) -> io::Result<()> {
-        for page in std::mem::take(&mut self.changed) {
-            let values = &self.of_blocks[(page * SUMS_PER_PAGE).min(self.of_blocks.len())..];
+        for page in std::mem::take(&mut self.dirty_pages) {
+            let values = &self.by_block[(page * SUMS_PER_PAGE).min(self.by_block.len())..];
             let mut bytes = Vec::with_capacity(BLOCK_BYTES);
             bytes.extend(values.iter().take(SUMS_PER_PAGE).flat_map(|block_checksum| block_checksum.to_le_bytes()));
             bytes.resize(SUMS_PER_PAGE * 4, 0);
@@ -131,7 +131,7 @@ impl BlockChecksums {
     }
 
     /// Writes a copy of the first block, in the place of the older one.
-    fn write_copy(&mut self, offset: usize, data: &[u8], to: &DataFile) -> io::Result<()> {
+    fn write_first_block_copy(&mut self, offset: usize, data: &[u8], to: &DataFile) -> io::Result<()> {
         let end = offset + data.len();
         if end > COPY_MAX {
             return Ok(());
@@ -140,21 +140,21 @@ impl BlockChecksums {
             self.first_block.resize(end, 0);
         }
         self.first_block[offset..end].copy_from_slice(data);
-        self.copy += 1;
+        self.copy_number += 1;
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         bytes.extend(MAGIC);
-        bytes.extend(self.copy.to_le_bytes());
+        bytes.extend(self.copy_number.to_le_bytes());
         bytes.extend(u32::try_from(self.first_block.len()).expect("a part of a block").to_le_bytes());
         bytes.extend(crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.first_block).to_le_bytes());
         bytes.extend(&self.first_block);
-        let slot = usize::try_from(self.copy % COPIES as u64).expect("one of two");
+        let slot = usize::try_from(self.copy_number % COPIES as u64).expect("one of two");
         self.is_unsynced = true;
         to.write_all_at(&bytes, (slot * BLOCK_BYTES) as u64)
     }
 }
 
 /// Number and content of a copy of the first block, if it is valid.
-fn parse_copy(page: &[u8]) -> Option<(u64, &[u8])> {
+fn parse_first_block_copy(page: &[u8]) -> Option<(u64, &[u8])> {
     let (head, rest) = page.split_at_checked(COPY_HEAD)?;
     let field = |from: usize| u32::from_le_bytes(head[from..from + 4].try_into().expect("four bytes"));
     let block = rest.get(..usize::try_from(field(16)).ok()?)?;
@@ -168,7 +168,7 @@ fn read_all(file: &File) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn block_of(offset: u64) -> usize {
+fn block_index(offset: u64) -> usize {
     usize::try_from(offset).unwrap_or(usize::MAX) / BLOCK_BYTES
 }
 
@@ -177,7 +177,7 @@ fn block_checksum(block: &[u8]) -> u32 {
     crc32c::crc32c(block).max(1)
 }
 
-impl StorageBackend for CheckedFile {
+impl StorageBackend for ChecksummedFile {
     fn len(&self) -> io::Result<u64> {
         self.file.len()
     }
@@ -187,9 +187,9 @@ impl StorageBackend for CheckedFile {
         if !offset.is_multiple_of(BLOCK_BYTES as u64) {
             return Ok(());
         }
-        let first = block_of(offset);
+        let first = block_index(offset);
         let sums = lock_unpoisoned(&self.sums);
-        let known = sums.of_blocks.get(first..).unwrap_or_default();
+        let known = sums.by_block.get(first..).unwrap_or_default();
         let is_damaged = out
             .chunks_exact(BLOCK_BYTES)
             .zip(known)
@@ -203,15 +203,15 @@ impl StorageBackend for CheckedFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut sums = lock_unpoisoned(&self.sums);
-        let (before, blocks) = (sums.of_blocks.len(), block_of(len));
-        sums.of_blocks.resize(blocks, 0);
+        let (before, blocks) = (sums.by_block.len(), block_index(len));
+        sums.by_block.resize(blocks, 0);
         if blocks < before {
             // Later blocks there are new.
-            sums.changed.insert(blocks / SUMS_PER_PAGE);
+            sums.dirty_pages.insert(blocks / SUMS_PER_PAGE);
             self.sums_file.set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
         }
         drop(sums);
-        files::change(&self.path, || self.file.set_len(len))
+        files::run_observed(&self.path, || self.file.set_len(len))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -229,12 +229,12 @@ impl StorageBackend for CheckedFile {
         if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
             // This write makes earlier ones reachable.
             sums.write(&self.sums_file)?;
-            sums.write_copy(block_offset(offset), data, &self.sums_file)?;
+            sums.write_first_block_copy(block_offset(offset), data, &self.sums_file)?;
         } else {
             sums.set(offset, data);
         }
         drop(sums);
-        files::change(&self.path, || self.file.write(offset, data))
+        files::run_observed(&self.path, || self.file.write(offset, data))
     }
 
     fn close(&self) -> io::Result<()> {

@@ -2,7 +2,7 @@
 //! (`OAuthBearerUnsecuredLoginCallbackHandler`), and librdkafka's `sasl.oauthbearer.config`.
 
 use super::jaas::JaasConfig;
-use crate::token::{TokenProvider, TokenSource, UnsecuredToken};
+use crate::token::{OAuthTokenProvider, OAuthTokenSource, UnsecuredJwt};
 use serde_json::{Map, Value, json};
 
 /// The default lifetime of a token in both clients, in seconds.
@@ -19,7 +19,7 @@ pub fn is_requested(jaas: &JaasConfig) -> bool {
 ///
 /// # Errors
 /// If a number is invalid, or no claim names the user.
-pub fn of_java(jaas: &JaasConfig) -> Result<TokenProvider, String> {
+pub fn from_jaas(jaas: &JaasConfig) -> Result<OAuthTokenProvider, String> {
     let (mut claims, mut extensions, mut lifetime_s, mut principal_claim) = (Map::new(), Vec::new(), LIFETIME_S, "sub");
     for (option, value) in &jaas.options {
         let (Some(option), value) = (option.strip_prefix(PREFIX), value.reveal()) else { continue };
@@ -43,14 +43,14 @@ pub fn of_java(jaas: &JaasConfig) -> Result<TokenProvider, String> {
     if !claims.contains_key(principal_claim) {
         return Err(format!("an unsecured token needs a user: {PREFIX}StringClaim_{principal_claim}"));
     }
-    Ok(TokenProvider::new(TokenSource::Unsecured(UnsecuredToken { claims, lifetime_s }), extensions))
+    Ok(OAuthTokenProvider::new(OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }), extensions))
 }
 
 /// Reads librdkafka's `NAME=VALUE` pairs, which spaces separate.
 ///
 /// # Errors
 /// If a pair is unknown or invalid, or `principal` is missing.
-pub fn of_librdkafka(config: &str) -> Result<TokenProvider, String> {
+pub fn from_librdkafka(config: &str) -> Result<OAuthTokenProvider, String> {
     let (mut principal, mut scope, mut extensions, mut lifetime_s) = (None, None, Vec::new(), LIFETIME_S);
     let (mut principal_claim, mut scope_claim) = ("sub", "scope");
     for (pair, number) in config.split_whitespace().zip(1..) {
@@ -70,7 +70,7 @@ pub fn of_librdkafka(config: &str) -> Result<TokenProvider, String> {
     let principal = principal.ok_or("an unsecured token needs a user: principal=NAME")?;
     let mut claims = Map::from_iter([(principal_claim.to_owned(), Value::from(principal))]);
     claims.extend(scope.map(|scope| (scope_claim.to_owned(), json!(scope))));
-    Ok(TokenProvider::new(TokenSource::Unsecured(UnsecuredToken { claims, lifetime_s }), extensions))
+    Ok(OAuthTokenProvider::new(OAuthTokenSource::Unsecured(UnsecuredJwt { claims, lifetime_s }), extensions))
 }
 
 #[cfg(test)]
@@ -80,18 +80,19 @@ mod tests {
     use base64::Engine as _;
     use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
-    fn java(options: &str) -> Result<TokenProvider, String> {
-        of_java(&jaas::parse(&format!("OAuthBearerLoginModule required {options};")).expect("a login"))
+    fn java(options: &str) -> Result<OAuthTokenProvider, String> {
+        from_jaas(&jaas::parse(&format!("OAuthBearerLoginModule required {options};")).expect("a login"))
     }
 
     #[tokio::test]
     async fn the_settings_of_both_clients_give_the_same_token() {
         let options = "unsecuredLoginStringClaim_sub=billing unsecuredLoginListClaim_scope=\"|a|b\" \
                        unsecuredLoginLifetimeSeconds=60 unsecuredLoginExtension_traceId=7";
-        for tokens in [java(options), of_librdkafka("principal=billing scope=a,b lifeSeconds=60 extension_traceId=7")] {
+        for tokens in [java(options), from_librdkafka("principal=billing scope=a,b lifeSeconds=60 extension_traceId=7")]
+        {
             let tokens = tokens.expect("valid settings");
             assert_eq!(tokens.extensions, [("traceId".to_owned(), "7".to_owned())]);
-            let token = tokens.current().await.expect("a token");
+            let token = tokens.token().await.expect("a token");
             let parts = token.reveal().split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("base 64"));
             let [header, claims, signature] = parts.collect::<Vec<_>>().try_into().expect("three parts");
             assert_eq!((header.as_slice(), signature.len()), (&br#"{"alg":"none"}"#[..], 0));
@@ -106,8 +107,8 @@ mod tests {
         for (tokens, expected) in [
             (java("unsecuredLoginStringClaim_name=hunter2"), "unsecuredLoginStringClaim_sub"),
             (java("unsecuredLoginLifetimeSeconds=hunter2"), "unsecuredLoginLifetimeSeconds is not"),
-            (of_librdkafka("scope=hunter2"), "principal=NAME"),
-            (of_librdkafka("principal=a secret=hunter2"), "option 2 is unknown"),
+            (from_librdkafka("scope=hunter2"), "principal=NAME"),
+            (from_librdkafka("principal=a secret=hunter2"), "option 2 is unknown"),
         ] {
             let error = tokens.expect_err(expected);
             assert!(error.contains(expected) && !error.contains("hunter2"), "{error}");

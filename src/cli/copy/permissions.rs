@@ -1,0 +1,20 @@
+//! Names the missing right when a cluster refuses a request of a copy.
+
+use super::SourceAndTarget;
+use super::plan::CopyPlan;
+use crate::cli::connection::ConnectionArgs;
+use kafkarium_admin::permissions::{self, RequiredAcl};
+
+/// Adds the topic and the missing ACL to an authorization error.
+pub fn explain_missing_acl(plan: &CopyPlan, clusters: &SourceAndTarget, reason: String) -> String {
+    if !permissions::mentions_denial(&reason) {
+        return reason;
+    }
+    let lacks = |side: &ConnectionArgs, rights: Vec<RequiredAcl>| {
+        let lacking = permissions::first_missing_acl(rights, &mut side.retrying_transport().ok()?)?;
+        Some(side.connection_config().ok()?.denial_message(&lacking))
+    };
+    let read = plan.topics.iter().map(|topic| RequiredAcl::topic_read(&topic.from)).collect();
+    let write = plan.topics.iter().map(|topic| RequiredAcl::topic_write(&topic.to)).collect();
+    lacks(&clusters.from, read).or_else(|| lacks(&clusters.to, write)).unwrap_or(reason)
+}
