@@ -381,7 +381,7 @@ fn fence_producer(
         send_request!(transport, RequestTarget::Broker(from_wire_id(found.node_id)), InitProducerId, request)?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::ConcurrentTransactions => {
-            Err(AdminError::retriable(format!("{transactional_id}: what was under way is being ended")))
+            Err(AdminError::retriable(format!("{transactional_id}: its open transaction is being aborted")))
         }
         ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
         _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),

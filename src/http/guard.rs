@@ -73,7 +73,7 @@ impl HttpAccessGuard {
                 }
             }
             None if !is_loopback(host_without_port(host)) => {
-                let reason = "without --http-token this answers only requests to localhost or a loopback address";
+                let reason = "without --http-token the server accepts only requests to localhost or a loopback address";
                 return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
             }
             None => {}
@@ -85,7 +85,7 @@ impl HttpAccessGuard {
             None => text(&SEC_FETCH_SITE).is_some_and(|site| !matches!(site, "same-origin" | "none")),
         };
         if is_foreign {
-            return Err(HttpError(StatusCode::FORBIDDEN, "pages of other sites are not answered".to_owned()));
+            return Err(HttpError(StatusCode::FORBIDDEN, "cross-site requests are not allowed".to_owned()));
         }
         Ok(())
     }

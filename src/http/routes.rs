@@ -50,7 +50,7 @@ type HandlerResult<T = Response> = Result<T, HttpError>;
 type SharedApiState = State<Arc<HttpApiState>>;
 
 fn unavailable_error<E>(_: E) -> HttpError {
-    HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster does not say how it is".to_owned())
+    HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster's state is not available".to_owned())
 }
 
 impl HttpApiState {

@@ -500,7 +500,7 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
         .route("/contexts", get(blocking(contexts)))
         .route("/v1/metadata/id", get(blocking(server_id)))
         .route("/v1/metadata/version", get(blocking(server_version)))
-        .method_not_allowed_fallback(|| async { error_response(405, "this page is asked otherwise") })
+        .method_not_allowed_fallback(|| async { error_response(405, "this path does not support the method") })
         .fallback(not_found)
         .with_state(registry);
     // The outer router runs the check before the routing, so that a refusal is the same for every path and method.

@@ -297,7 +297,7 @@ impl BrokerStream {
             Some(_) => result?,
             // As servers do that expect TLS.
             None => result.map_err(|failure| {
-                failure.with_reason_if_closed("it closed the connection at our first word: it may speak TLS there")
+                failure.with_reason_if_closed("it closed the connection at the first request: it may speak TLS there")
             })?,
         };
         match codec::decode_response(ApiKey::ApiVersions, 0, frame) {
@@ -630,7 +630,7 @@ async fn read_responses(
                 let _ = login.send(frame);
                 continue;
             }
-            None => return Err(broken("an answer to no question")),
+            None => return Err(broken("a response with an unknown correlation id")),
         };
         *response_count += 1;
         let result = match codec::decode_response(api, version, frame) {

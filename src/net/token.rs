@@ -139,7 +139,7 @@ impl OAuthTokenProvider {
             OAuthTokenSource::TokenEndpoint(endpoint) => {
                 let endpoint = Arc::clone(endpoint);
                 let result = tokio::task::spawn_blocking(move || request_token(&endpoint)).await;
-                result.map_err(|_| "the token endpoint was not asked to the end".to_owned())??
+                result.map_err(|_| "the request to the token endpoint was interrupted".to_owned())??
             }
         };
         let token = token_parser::parse_token(&output).ok_or_else(|| match &self.source {

@@ -105,7 +105,7 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
         ("GET /subjects/%FF/versions/1", 400, "the path is no UTF-8 text"),
         ("PUT /subjects/a/versions/1", 405, "allow: GET,HEAD,DELETE\r\n"),
         ("POST /config/a", 405, "allow: GET,HEAD,PUT,DELETE\r\n"),
-        ("GET /subjects/a", 405, "this page is asked otherwise"),
+        ("GET /subjects/a", 405, "this path does not support the method"),
     ];
     assert_responses(&server.http(), &[], &cases);
     let unknown = ["GET /subjects/", "GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config/"];

@@ -145,7 +145,7 @@ impl LockGroupMember {
     fn lost_status(&self) -> TopicLockStatus {
         TopicLockStatus::Ended(
             self.membership.clone(),
-            "the cluster heard nothing of this process for a while".to_owned(),
+            "the coordinator got no heartbeat from this process in time".to_owned(),
         )
     }
 

@@ -159,6 +159,6 @@ fn remove_broker(host: &mut impl ClusterHost, id: BrokerId) -> Result<(), Reply>
             let message = response.error_message.map(|text| text.to_string()).unwrap_or_default();
             Err(Reply::failed(format!("the controller refuses (error {}): {message}", response.error_code)))
         }
-        _ => Err(Reply::failed("the controller's answer makes no sense")),
+        _ => Err(Reply::failed("the controller's response is invalid")),
     }
 }

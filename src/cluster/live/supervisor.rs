@@ -348,7 +348,7 @@ impl Supervisor {
                 slot.status.set_phase(BrokerThreadPhase::Ended(reason));
             }
             Err(_) => {
-                let message = "its thread ended without a word".to_owned();
+                let message = "its thread ended without a result".to_owned();
                 slot.status.set_phase(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }));
             }
         }

@@ -96,7 +96,7 @@ impl WorkloadClients for &Workload {
         match outcome.recv() {
             Ok(Ok(records)) => records_reply(&consume.topic, &records),
             Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),
-            Err(_) => Reply::failed("the reader ended without a word"),
+            Err(_) => Reply::failed("the reader ended without a result"),
         }
     }
 

@@ -275,7 +275,7 @@ impl Workload {
             // The caller may be gone.
             let _ = done.send(read.await);
         });
-        outcome.recv().unwrap_or_else(|_| Err("the reader ended without a word".to_owned()))
+        outcome.recv().unwrap_or_else(|_| Err("the reader ended without a result".to_owned()))
     }
 
     /// Starts reading a topic as a consumer without a group would.

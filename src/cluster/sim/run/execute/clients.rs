@@ -170,7 +170,7 @@ impl WorkloadClients for SimWorkload<'_> {
         let reader = OneShotConsumer::new(inner, consume.clone(), now);
         let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
         let Some(SimWorkloadClient::Reader(reader)) = run_until_done(self.0, id) else {
-            return Reply::failed("the reader ended without a word");
+            return Reply::failed("the reader ended without a result");
         };
         match reader.outcome() {
             Some(Ok(records)) => {
