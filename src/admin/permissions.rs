@@ -6,6 +6,8 @@
 //! Not here: the rules of access, and the messages for users (`net/denial.rs`).
 
 use super::Transport;
+use kafka_protocol::messages::GroupId;
+use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_protocol::codec::{Request, Response};
@@ -127,6 +129,7 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let group = |operation: &'static str, name: &str| {
         vec![RequiredAcl::new(operation, ProtectedResource::Group(name.to_owned()))]
     };
+    let describe_groups = |ids: &[GroupId]| ids.iter().flat_map(|name| group("Describe", name)).collect();
     let cluster = |operation: &'static str| vec![RequiredAcl::new(operation, ProtectedResource::Cluster)];
     let id = |operation: &'static str, name: &str| {
         RequiredAcl::new(operation, ProtectedResource::TransactionalId(name.to_owned()))
@@ -154,11 +157,9 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
             let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
             resources.map(|resource| RequiredAcl::new("AlterConfigs", resource)).collect()
         }
-        Request::DescribeGroups(body) => body.groups.iter().flat_map(|name| group("Describe", name)).collect(),
-        Request::ConsumerGroupDescribe(body) => {
-            body.group_ids.iter().flat_map(|name| group("Describe", name)).collect()
-        }
-        Request::ShareGroupDescribe(body) => body.group_ids.iter().flat_map(|name| group("Describe", name)).collect(),
+        Request::DescribeGroups(body) => describe_groups(&body.groups),
+        Request::ConsumerGroupDescribe(body) => describe_groups(&body.group_ids),
+        Request::ShareGroupDescribe(body) => describe_groups(&body.group_ids),
         Request::DescribeShareGroupOffsets(body) => {
             body.groups.iter().flat_map(|body| group("Describe", &body.group_id)).collect()
         }
@@ -177,12 +178,11 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
         Request::SyncGroup(body) => group("Read", &body.group_id),
         Request::Heartbeat(body) => group("Read", &body.group_id),
         Request::FindCoordinator(body) => {
-            let keys = body.coordinator_keys.iter();
-            let right = |name: &kafka_protocol::protocol::StrBytes| match body.key_type {
+            let right = |name: &StrBytes| match body.key_type {
                 0 => RequiredAcl::new("Describe", ProtectedResource::Group(name.to_string())),
                 _ => id("Describe", name),
             };
-            keys.map(right).collect()
+            body.coordinator_keys.iter().map(right).collect()
         }
         Request::InitProducerId(body) => match &body.transactional_id {
             Some(name) => vec![id("Write", name)],

@@ -29,7 +29,8 @@ const REGISTRY_PORT: u16 = 8081;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
 pub struct HttpArgs {
-    /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address: 127.0.0.1:9308; port 0 takes a free port; https://ADDRESS with --secure]
+    /// Serve the HTTP API: commands, state, events and metrics for Prometheus [default address: 127.0.0.1:9308; port 0
+    /// takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_http_address)]
     http: Option<ListenAddress>,
     /// The bearer token that HTTP clients have to send; required if the address is not a loopback address
@@ -41,7 +42,8 @@ pub struct HttpArgs {
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "HTTP")]
 pub struct RegistryServerArgs {
-    /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address: 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
+    /// Serve a schema registry for Confluent's serializers; --http-token applies to it too [default address:
+    /// 127.0.0.1:8081; port 0 takes a free port; https://ADDRESS with --secure]
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "", value_parser = parse_registry_address)]
     schema_registry: Option<ListenAddress>,
 }

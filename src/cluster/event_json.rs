@@ -26,74 +26,69 @@ fn partition_name<'n>(topic_name: &dyn Fn(TopicId) -> Option<&'n str>, partition
 
 /// An event's name and fields.
 pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Option<&'n str>) -> (&'static str, Value) {
+    use EventKind::*;
     let name = |partition: &PartitionId| partition_name(topic_name, partition);
     match kind {
-        EventKind::Started { was_clean } => ("started", json!({"was_clean": was_clean})),
-        EventKind::Registered { broker_epoch } => ("registered", json!({"broker_epoch": broker_epoch})),
-        EventKind::BrokerFenced { broker } => ("broker_fenced", json!({"subject": broker})),
-        EventKind::BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
-        EventKind::ShutdownBegan => ("shutdown_began", json!({})),
-        EventKind::QuorumRole { from, to, epoch, leader, reason: why } => (
+        Started { was_clean } => ("started", json!({"was_clean": was_clean})),
+        Registered { broker_epoch } => ("registered", json!({"broker_epoch": broker_epoch})),
+        BrokerFenced { broker } => ("broker_fenced", json!({"subject": broker})),
+        BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
+        ShutdownBegan => ("shutdown_began", json!({})),
+        QuorumRole { from, to, epoch, leader, reason } => (
             "quorum_role",
-            json!({"from": role_name(*from), "to": role_name(*to), "epoch": epoch, "leader": leader, "why": why}),
+            json!({"from": role_name(*from), "to": role_name(*to), "epoch": epoch, "leader": leader, "why": reason}),
         ),
-        EventKind::Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
-        EventKind::MetadataCommitted { offset } => ("metadata_committed", json!({"offset": offset})),
-        EventKind::SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
-        EventKind::SnapshotLoaded { end_offset } => ("snapshot_loaded", json!({"end_offset": end_offset})),
-        EventKind::VotersChanged { voters } => ("voters_changed", json!({"voters": voters})),
-        EventKind::LeaderElected { partition, leader, leader_epoch, reason } => (
+        Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
+        MetadataCommitted { offset } => ("metadata_committed", json!({"offset": offset})),
+        SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
+        SnapshotLoaded { end_offset } => ("snapshot_loaded", json!({"end_offset": end_offset})),
+        VotersChanged { voters } => ("voters_changed", json!({"voters": voters})),
+        LeaderElected { partition, leader, leader_epoch, reason } => (
             "leader_elected",
             json!({
                 "partition": name(partition), "leader": leader, "leader_epoch": leader_epoch,
                 "reason": election_reason_name(*reason),
             }),
         ),
-        EventKind::IsrChanged { partition, isr, elr, shrunk } => {
+        IsrChanged { partition, isr, elr, shrunk } => {
             ("isr_changed", json!({"partition": name(partition), "isr": isr, "elr": elr, "shrunk": shrunk}))
         }
-        EventKind::TopicCreated { topic, partitions, .. } => {
-            ("topic_created", json!({"topic": topic, "partitions": partitions}))
-        }
-        EventKind::TopicDeleted { topic } => ("topic_deleted", json!({"topic": topic})),
-        EventKind::ReassignmentDone { partition, replicas } => {
+        TopicCreated { topic, partitions, .. } => ("topic_created", json!({"topic": topic, "partitions": partitions})),
+        TopicDeleted { topic } => ("topic_deleted", json!({"topic": topic})),
+        ReassignmentDone { partition, replicas } => {
             ("reassignment_done", json!({"partition": name(partition), "replicas": replicas}))
         }
-        EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } => (
+        BecameLeader { partition, leader_epoch, log_end, high_watermark } => (
             "became_leader",
             json!({
                 "partition": name(partition), "leader_epoch": leader_epoch, "log_end": log_end,
                 "high_watermark": high_watermark,
             }),
         ),
-        EventKind::BecameFollower { partition, leader_epoch, leader } => {
+        BecameFollower { partition, leader_epoch, leader } => {
             ("became_follower", json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}))
         }
-        EventKind::Truncated { partition, from, to, reason } => (
+        Truncated { partition, from, to, reason } => (
             "truncated",
             json!({"partition": name(partition), "from": from, "to": to, "reason": truncation_reason_name(*reason)}),
         ),
-        EventKind::LogDirChanged { partition, from, to } => {
+        LogDirChanged { partition, from, to } => {
             ("log_dir_changed", json!({"partition": name(partition), "from": from, "to": to}))
         }
-        EventKind::LogStartMoved { partition, to } => {
-            ("log_start_moved", json!({"partition": name(partition), "to": to}))
-        }
-        EventKind::LogCleaned { partition, end, stats } => {
-            ("log_cleaned", cleaned_event_json(&name(partition), *end, stats))
-        }
-        EventKind::NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
-        EventKind::Appended { partition, leader_epoch, first, last, .. } => (
+        LogStartMoved { partition, to } => ("log_start_moved", json!({"partition": name(partition), "to": to})),
+        LogCleaned { partition, end, stats } => cleaned_event_json(&name(partition), *end, stats),
+        NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
+        Appended { partition, leader_epoch, first, last, .. } => (
             "appended",
             json!({"partition": name(partition), "leader_epoch": leader_epoch, "first": first, "last": last}),
         ),
-        EventKind::HighWatermark { partition, leader_epoch, offset } => {
+        HighWatermark { partition, leader_epoch, offset } => {
             ("high_watermark", json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}))
         }
-        EventKind::Group(event) => group_event_json(event, name),
-        EventKind::Transaction(event) => txn_event_json(event, name),
+        Group(event) => group_event_json(event, name),
+        Transaction(event) => txn_event_json(event, name),
         ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => client_event_json(kind),
-        EventKind::StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
+        StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
         StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => {
             damage_event_json(kind, name)
         }
@@ -149,11 +144,12 @@ fn damage_event_json(kind: &EventKind, name: impl Fn(&PartitionId) -> String) ->
     }
 }
 
-fn cleaned_event_json(partition: &str, end: i64, done: &CleanerStats) -> Value {
-    json!({
+fn cleaned_event_json(partition: &str, end: i64, done: &CleanerStats) -> (&'static str, Value) {
+    let fields = json!({
         "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
         "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,
-    })
+    });
+    ("log_cleaned", fields)
 }
 
 fn txn_event_json(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {

@@ -50,7 +50,7 @@ struct EncodedEvent {
 }
 
 impl NumberedEvent for EncodedEvent {
-    fn format_number(&self) -> u64 {
+    fn number(&self) -> u64 {
         self.number
     }
 }

@@ -95,7 +95,7 @@ pub enum Error {
     /// A partition has no leader, so it is unknown whether its records are lost.
     #[error("{unchecked} of {acked} records of {topic} cannot be looked for")]
     Unchecked {
-        /// The topic.
+        /// The topic whose records cannot be checked.
         topic: String,
         /// Records that were acknowledged.
         acked: u64,

@@ -16,7 +16,7 @@ use std::ops::Deref;
 /// An event that has its position in a stream.
 pub trait NumberedEvent {
     /// The position, from 1.
-    fn format_number(&self) -> u64;
+    fn number(&self) -> u64;
 }
 
 /// The newest `CAPACITY` events, oldest first. A recording stores it as a list.
@@ -59,31 +59,31 @@ impl<T, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
 impl<T: NumberedEvent, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
     /// The number of the newest event; 0 if there is none.
     pub fn last_number(&self) -> u64 {
-        self.0.back().map_or(0, T::format_number)
+        self.0.back().map_or(0, T::number)
     }
 
-    fn index_of(&self, format_number: u64) -> Option<usize> {
-        usize::try_from(format_number.checked_sub(self.0.front()?.format_number())?).ok()
+    fn index_of(&self, number: u64) -> Option<usize> {
+        usize::try_from(number.checked_sub(self.0.front()?.number())?).ok()
     }
 
-    pub(crate) fn by_number(&self, format_number: u64) -> Option<&T> {
-        self.0.get(self.index_of(format_number)?)
+    pub(crate) fn by_number(&self, number: u64) -> Option<&T> {
+        self.0.get(self.index_of(number)?)
     }
 
-    pub(crate) fn by_number_mut(&mut self, format_number: u64) -> Option<&mut T> {
-        let index = self.index_of(format_number)?;
+    pub(crate) fn by_number_mut(&mut self, number: u64) -> Option<&mut T> {
+        let index = self.index_of(number)?;
         self.0.get_mut(index)
     }
 
     /// The retained events after the one with this number, oldest first.
-    pub fn after(&self, format_number: u64) -> impl Iterator<Item = &T> {
-        let start = self.index_of(format_number).map_or(0, |index| index.saturating_add(1));
+    pub fn after(&self, number: u64) -> impl Iterator<Item = &T> {
+        let start = self.index_of(number).map_or(0, |index| index.saturating_add(1));
         self.0.range(start.min(self.0.len())..)
     }
 
     /// How many events after the one with this number were dropped.
-    pub fn missed_after(&self, format_number: u64) -> u64 {
-        self.0.front().map_or(0, |oldest| oldest.format_number().saturating_sub(format_number).saturating_sub(1))
+    pub fn missed_after(&self, number: u64) -> u64 {
+        self.0.front().map_or(0, |oldest| oldest.number().saturating_sub(number).saturating_sub(1))
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     impl NumberedEvent for u64 {
-        fn format_number(&self) -> u64 {
+        fn number(&self) -> u64 {
             *self
         }
     }
@@ -100,12 +100,10 @@ mod tests {
     #[test]
     fn a_reader_gets_the_retained_events_and_the_number_of_missed_ones() {
         let mut buffer = EventBuffer::<u64, 3>::default();
-        assert_eq!((1..=5).filter_map(|format_number| buffer.push(format_number)).collect::<Vec<_>>(), [1, 2]);
-        let read = |format_number| {
-            (buffer.missed_after(format_number), buffer.after(format_number).copied().collect::<Vec<_>>())
-        };
+        assert_eq!((1..=5).filter_map(|number| buffer.push(number)).collect::<Vec<_>>(), [1, 2]);
+        let read = |number| (buffer.missed_after(number), buffer.after(number).copied().collect::<Vec<_>>());
         assert_eq!([read(0), read(2), read(4)], [(2, vec![3, 4, 5]), (0, vec![3, 4, 5]), (0, vec![5])]);
         assert_eq!([read(5), read(u64::MAX)], [(0, vec![]), (0, vec![])]);
-        assert_eq!([2, 3, 6].map(|format_number| buffer.by_number(format_number)), [None, Some(&3), None]);
+        assert_eq!([2, 3, 6].map(|number| buffer.by_number(number)), [None, Some(&3), None]);
     }
 }

@@ -250,7 +250,6 @@ impl Journal {
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
     }
 
-    /// The next flush or sync.
     fn next_flush_or_sync(
         &mut self,
         options: &StoreOptions,

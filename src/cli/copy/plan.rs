@@ -65,8 +65,7 @@ impl CopyPlan {
         let pairs = target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
-        let names =
-            |topics: Vec<(String, String)>| topics.into_iter().map(|(group_id, _)| group_id).collect::<Vec<_>>();
+        let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
         let mut settings =
             topic_copy::settings(&names(new), &mut from.retrying_transport()?).map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
@@ -74,14 +73,15 @@ impl CopyPlan {
             topic_copy::readable_configs(&names(old), &mut from.retrying_transport()?).map_err(CliError::failed)?,
         );
         let mut topics = Vec::new();
-        for (group_id, to) in pairs {
-            let topic = &source.topics[&group_id];
+        for (name, to) in pairs {
+            let topic = &source.topics[&name];
             let exists = target.topics.get(&to);
             if let Some(found) = exists.filter(|found| found.leaders.len() < topic.leaders.len()) {
                 let (has, needs) = (found.leaders.len(), topic.leaders.len());
                 if !copy.changes.has_copied(&to) {
                     return Err(CliError::failed(format!(
-                        "{to} has {has} partitions there, and {group_id} has {needs}: --rename it, or give it more with `topics alter {to} --partitions {needs}`"
+                        "{to} has {has} partitions there, and {name} has {needs}: --rename it, \
+                         or give it more with `topics alter {to} --partitions {needs}`"
                     )));
                 }
             }
@@ -91,9 +91,9 @@ impl CopyPlan {
                 replication_factor: copy
                     .replication_factor
                     .map_or(topic.replication_factor.min(target.broker_count), usize::from),
-                settings: settings.remove(&group_id).unwrap_or_default(),
+                settings: settings.remove(&name).unwrap_or_default(),
                 exists: exists.is_some(),
-                from: group_id,
+                from: name,
                 to,
                 lacks_partitions: exists.is_some_and(|found| found.leaders.len() < topic.leaders.len()),
             });

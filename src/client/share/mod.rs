@@ -207,7 +207,6 @@ impl ShareConsumer {
         self.calls.last_id
     }
 
-    /// Its member id.
     pub fn member_id(&self) -> &str {
         &self.options.member_id
     }

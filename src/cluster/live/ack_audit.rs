@@ -88,7 +88,8 @@ impl UnackedBatches {
         batches.remove(at)
     }
 
-    /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed before it answered, is read from the log.
+    /// Records the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed
+    /// before it answered, is read from the log.
     pub fn acknowledge(
         &mut self,
         audit: &AckAudit,

@@ -99,16 +99,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         disk,
         cause,
     } = setup;
-    let notify: StoreEventCallback = {
-        let mailbox = Arc::clone(&mailbox);
-        Arc::new(move |note| mailbox.push(MailboxItem::Store(note)))
-    };
-    let opened = catch_unwind(AssertUnwindSafe(|| match location {
-        StoreLocation::Directory(directory) => BrokerStore::open(&directory, options, notify),
-        StoreLocation::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
-    }));
-    let opened = opened.unwrap_or_else(|panic| Err(StoreError::Failed { reason: panic_message(panic.as_ref()) }));
-    let store = match opened {
+    let store = match open_store(location, options, Arc::clone(&mailbox)) {
         Ok(store) => store,
         Err(error) => {
             let reason = crash_reason(&error);
@@ -160,6 +151,20 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         Err(panic) => LoopExit::Crash(panic_message(panic.as_ref())),
     };
     thread.exit(exit)
+}
+
+/// Opens a broker's store, which reports its events to the mailbox. A panic over damaged files is an error.
+fn open_store(
+    location: StoreLocation,
+    options: StoreOptions,
+    mailbox: Arc<BrokerMailbox>,
+) -> Result<BrokerStore, StoreError> {
+    let notify: StoreEventCallback = Arc::new(move |event| mailbox.push(MailboxItem::Store(event)));
+    let opened = catch_unwind(AssertUnwindSafe(|| match location {
+        StoreLocation::Directory(directory) => BrokerStore::open(&directory, options, notify),
+        StoreLocation::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
+    }));
+    opened.unwrap_or_else(|panic| Err(StoreError::Failed { reason: panic_message(panic.as_ref()) }))
 }
 
 /// Why the loop ended.

@@ -66,7 +66,7 @@ impl JsonEventEncoder {
     }
 }
 
-/// The line of an event that has this id and cause, and when it was; `None` if it is progress and no fact. `topic_name` knows the topics.
+/// The line of an event that has this id and cause, and when it was; `None` if it is only progress. `topic_name` knows the topics.
 fn to_json<'n>(
     (id, cause, at): (EventId, Option<EventId>, Instant),
     kind: &EventKind,

@@ -103,7 +103,7 @@ pub struct ClusterEvent {
 }
 
 impl NumberedEvent for ClusterEvent {
-    fn format_number(&self) -> u64 {
+    fn number(&self) -> u64 {
         self.number
     }
 }

@@ -38,7 +38,7 @@ impl LiveCluster {
         let leaderless = || self.query_metadata(count_leaderless).unwrap_or(0);
         let (mut left, mut since) = (leaderless(), Instant::now());
         while left > 0 && since.elapsed() < SETTLED_AFTER {
-            // Each new leader is a fact. Checking all partitions after each one would slow the brokers down.
+            // Each new leader is an event. Checking all partitions after each one would slow the brokers down.
             std::thread::sleep(FAST_POLL_INTERVAL);
             let now = leaderless();
             if now < left {

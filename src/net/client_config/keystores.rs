@@ -215,11 +215,11 @@ impl<'a> JksReader<'a> {
     }
 
     fn read_entry(&mut self, version: usize) -> Option<JksEntry> {
-        let detect_format = self.read_u32()?;
+        let tag = self.read_u32()?;
         // Its alias and its creation time.
         self.read_utf()?;
         self.take(8)?;
-        match detect_format {
+        match tag {
             1 => {
                 let key = Some(self.read_bytes()?.to_vec());
                 let count = self.read_u32()?;

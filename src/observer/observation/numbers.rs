@@ -1,8 +1,8 @@
 //! Numbers in the texts of events and explanations.
 
 /// `12,866`.
-pub(super) fn format_thousands(format_number: i64) -> String {
-    let digits = format_number.unsigned_abs().to_string();
+pub(super) fn format_thousands(number: i64) -> String {
+    let digits = number.unsigned_abs().to_string();
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
         if index > 0 && (digits.len() - index).is_multiple_of(3) {
@@ -10,5 +10,5 @@ pub(super) fn format_thousands(format_number: i64) -> String {
         }
         text.push(digit);
     }
-    if format_number < 0 { format!("−{text}") } else { text }
+    if number < 0 { format!("−{text}") } else { text }
 }

@@ -142,9 +142,7 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
             read[first..end].partition_point(|record| record.timestamp <= after.timestamp - behind_ms) + first;
         let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)..nearest.saturating_add(COMPARE_WINDOW).min(end);
         let own = record_features(after);
-        let alike = |at: usize| {
-            input_features[at].as_ref().map_or(0, |record_features| own.intersection(record_features).count())
-        };
+        let alike = |at: usize| input_features[at].as_ref().map_or(0, |features| own.intersection(features).count());
         let distance = |at: usize| (after.timestamp - behind_ms).abs_diff(read[at].timestamp);
         let found = near.map(|at| (alike(at), Reverse(distance(at)), at)).max();
         let Some((alike, _, at)) = found else { continue };

@@ -41,7 +41,6 @@ impl LessonView {
 /// A part of the lesson that was shown, with the reader's answer if it is a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LessonPage {
-    /// The part.
     pub part: ShownLessonPart,
     /// Of a question: the reader's choice; `None` before it is answered, and if it was skipped.
     pub chosen: Option<usize>,

@@ -285,7 +285,8 @@ impl RegistryState {
         Ok(found)
     }
 
-    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_schema). It also finds one with references if this schema contains
+    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_schema). It also finds
+    /// one with references if this schema contains
     /// their targets.
     pub fn find_version(&self, subject: &str, schema: &SchemaSource, deleted: bool) -> Option<(i32, &SchemaVersion)> {
         let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);

@@ -296,10 +296,8 @@ mod tests {
         };
         let made = build_batches(&[record(0, 300 << 10), record(1, 5), record(0, 300 << 10), record(0, 700 << 10)])
             .expect("batches");
-        let counts: Vec<Vec<i32>> = made
-            .values()
-            .map(|build_batches| build_batches.iter().map(|batch| batch.header.record_count).collect())
-            .collect();
+        let counts: Vec<Vec<i32>> =
+            made.values().map(|batches| batches.iter().map(|batch| batch.header.record_count).collect()).collect();
         assert_eq!(counts, [vec![1, 1, 1], vec![1]]);
     }
 }

@@ -64,4 +64,4 @@ fn evict_page_cache(file: &File) {
 
 /// macOS has no such call.
 #[cfg(not(target_os = "linux"))]
-fn evict(_: &File) {}
+fn evict_page_cache(_: &File) {}

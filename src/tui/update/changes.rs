@@ -247,7 +247,8 @@ fn irreversible_warning(command: &Command) -> &'static str {
     }
 }
 
-/// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user confirms a destructive command with the name.
+/// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user
+/// confirms a destructive command with the name.
 fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::reject_if_read_only(model) {
         return Vec::new();

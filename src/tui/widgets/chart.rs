@@ -20,11 +20,9 @@ const MIN_TIMESTAMP_MS: f64 = 1e12;
 /// A data point of a chart.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ChartPoint {
-    /// Its label.
     pub label: String,
     /// Where it is on a scale of times or numbers, if it is on one.
     pub at: Option<f64>,
-    /// Its value.
     pub value: f64,
 }
 

@@ -74,6 +74,10 @@ impl EventDescription {
     fn with_broker(self, broker: BrokerId) -> EventDescription {
         EventDescription { broker: Some(broker), ..self }
     }
+
+    fn with_partition(self, id: PartitionId, name: PartitionName) -> EventDescription {
+        EventDescription { partition: Some((id, name)), ..self }
+    }
 }
 
 impl Observer {
@@ -85,17 +89,17 @@ impl Observer {
             self.record_rule_result(checked);
         }
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
+        let event_ref = EventRef { at_ms, event: event.id };
         let line = match &event.kind {
             EventKind::Appended { .. } | EventKind::HighWatermark { .. } | EventKind::MetadataCommitted { .. } => {
                 self.progress += 1;
                 return;
             }
             EventKind::LeaderElected { partition, leader, leader_epoch, reason } => {
-                let payload = EventRef { at_ms, event: event.id };
-                self.on_leader_elected(payload, *partition, *leader, *leader_epoch, *reason)
+                self.on_leader_elected(event_ref, *partition, *leader, *leader_epoch, *reason)
             }
             EventKind::IsrChanged { partition, isr, elr: _, shrunk } => {
-                self.on_isr_changed(EventRef { at_ms, event: event.id }, *partition, isr, *shrunk)
+                self.on_isr_changed(event_ref, *partition, isr, *shrunk)
             }
             EventKind::BecameLeader { partition, leader_epoch, log_end, .. } => {
                 self.update_partition(*partition, |partition| {
@@ -116,20 +120,16 @@ impl Observer {
             EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
                 let (broker, name) = (event.id.broker, &partition.name);
                 let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
-                EventDescription {
-                    partition: Some((partition.id, name.clone())),
-                    ..EventDescription::new(TimelineKind::TopicChanged, text)
-                }
+                EventDescription::new(TimelineKind::TopicChanged, text)
+                    .with_partition(partition.id, partition.name.clone())
             }),
             EventKind::LogCleaned { partition, stats, .. } => {
                 self.describe_compaction(event.id.broker, *partition, stats)
             }
             EventKind::ReassignmentDone { partition, replicas } => self.partitions.get(*partition).map(|partition| {
                 let text = format!("{} moved to {}", partition.name, format_ids(replicas));
-                EventDescription {
-                    partition: Some((partition.id, partition.name.clone())),
-                    ..EventDescription::new(TimelineKind::TopicChanged, text)
-                }
+                EventDescription::new(TimelineKind::TopicChanged, text)
+                    .with_partition(partition.id, partition.name.clone())
             }),
             EventKind::Group(payload) => self.on_group_event(event.id, payload),
             EventKind::QuorumRole { from, to, epoch, .. } => {
@@ -281,29 +281,6 @@ impl Observer {
             EventKind::TopicDeleted { topic } => {
                 EventDescription::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
             }
-            EventKind::ClientThrottled { user, client_id, quota, limit, .. } => {
-                let client = match (&**client_id, &**user) {
-                    ("", user) => format!("user {user}"),
-                    (client_id, "ANONYMOUS") => client_id.to_owned(),
-                    (client_id, user) => format!("{client_id} of user {user}"),
-                };
-                let text = format!("{client} is throttled, {} is {limit}", quota.name());
-                EventDescription::new(TimelineKind::Throttled, text).with_broker(reporter)
-            }
-            EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
-                let on = AclResource { kind: *resource, name: name.clone() };
-                let (user, right) = (principal.trim_start_matches("User:"), operation.name());
-                let advice = if *is_denied {
-                    "an ACL denies it".to_owned()
-                } else {
-                    format!("acl add {user} {right} {on} allows it")
-                };
-                EventDescription::new(
-                    TimelineKind::Access,
-                    format!("{user} {UNAUTHORIZED_TEXT} {right} {on}: {advice}"),
-                )
-                .with_broker(reporter)
-            }
             EventKind::StorageFailed { reason } => {
                 EventDescription::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
                     .with_broker(reporter)
@@ -316,7 +293,7 @@ impl Observer {
                 )
                 .with_broker(reporter)
             }
-            _ => return None,
+            _ => return describe_client_event(reporter, kind),
         })
     }
 
@@ -450,4 +427,31 @@ impl Observer {
             is_ongoing: false,
         });
     }
+}
+
+/// Describes the event of a broker that throttled or refused a client.
+fn describe_client_event(reporter: BrokerId, kind: &EventKind) -> Option<EventDescription> {
+    Some(match kind {
+        EventKind::ClientThrottled { user, client_id, quota, limit, .. } => {
+            let client = match (&**client_id, &**user) {
+                ("", user) => format!("user {user}"),
+                (client_id, "ANONYMOUS") => client_id.to_owned(),
+                (client_id, user) => format!("{client_id} of user {user}"),
+            };
+            let text = format!("{client} is throttled, {} is {limit}", quota.name());
+            EventDescription::new(TimelineKind::Throttled, text).with_broker(reporter)
+        }
+        EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
+            let on = AclResource { kind: *resource, name: name.clone() };
+            let (user, right) = (principal.trim_start_matches("User:"), operation.name());
+            let advice = if *is_denied {
+                "an ACL denies it".to_owned()
+            } else {
+                format!("acl add {user} {right} {on} allows it")
+            };
+            EventDescription::new(TimelineKind::Access, format!("{user} {UNAUTHORIZED_TEXT} {right} {on}: {advice}"))
+                .with_broker(reporter)
+        }
+        _ => return None,
+    })
 }

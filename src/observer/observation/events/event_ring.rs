@@ -66,7 +66,7 @@ pub(crate) struct NewClusterEvent {
 }
 
 impl NumberedEvent for ClusterEvent {
-    fn format_number(&self) -> u64 {
+    fn number(&self) -> u64 {
         self.id
     }
 }

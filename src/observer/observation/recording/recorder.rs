@@ -116,7 +116,7 @@ impl StateRecorder {
         let (at_ms, last_event_id) = (live.time().at_ms, live.events.last_id());
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;
-            // Facts can arrive while the cluster is paused.
+            // Events can arrive while the cluster is paused.
             if at_ms < newest.at_ms || !has_new_event && at_ms < newest.at_ms + FRAME_INTERVAL_MS {
                 return;
             }
@@ -234,7 +234,7 @@ impl StateRecorder {
             last_ms: last.at_ms,
             previous_ms: before.map(|before| before.at_ms),
             next_ms: index.and_then(|index| at(index + 1)),
-            // Facts before the start of the recording are not in it.
+            // Events before the start of the recording are not in it.
             event_before: before
                 .map(|before| before.last_event_id)
                 .filter(|event_id| *event_id > first.last_event_id)

@@ -182,7 +182,6 @@ impl TopicForm {
         }
     }
 
-    /// The first invalid field.
     pub(super) fn first_invalid_field(&self) -> Option<usize> {
         (0..self.fields.len()).find(|&index| matches!(self.validate(index), FieldValidation::Invalid(_)))
     }

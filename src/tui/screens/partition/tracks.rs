@@ -228,14 +228,9 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
     }
     for (epoch, from, to) in &known {
         let columns = axis.columns_of(*from, *to);
+        let cells = columns.end.saturating_sub(columns.start);
         for y in rows.clone() {
-            pen.repeat_glyph(
-                columns.start,
-                y,
-                columns.end.saturating_sub(columns.start),
-                " ",
-                theme.epoch_style(*epoch),
-            );
+            pen.repeat_glyph(columns.start, y, cells, " ", theme.epoch_style(*epoch));
         }
     }
     let heads = replica.batches.as_deref().unwrap_or_default();

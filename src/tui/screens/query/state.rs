@@ -53,7 +53,6 @@ impl SqlScreen {
         batch.records.iter().for_each(|record| self.fields.add_record(record));
     }
 
-    /// The text before the cursor.
     pub fn text_before_cursor(&self) -> &str {
         let (text, cursor) = (self.input.value(), self.input.cursor());
         text.char_indices().nth(cursor).map_or(text, |(at, _)| &text[..at])
